@@ -7,7 +7,7 @@ waybill_sources_in(waybill_backends src/common backups consuming counters positi
   sql_template statements subscription_changes subscription_tables unoffered)
 waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_copies_init adopted_delivery_key
   adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_registration adopted_schema adopted_show
-  adopted_sql adopted_store adopted_table adopted_values)
+  adopted_sql adopted_store adopted_table adopted_values adopted_views)
 waybill_sources_in(waybill_backends src/common/claim claim_passes new_event_cursor refused_rows repetitions saved_cursor
   write_once_rows)
 waybill_sources_in(waybill_backends src/common/rules option_rules)
@@ -98,7 +98,7 @@ elseif(WAYBILL_WITH_LOG)
 endif()
 if(WAYBILL_WITH_LOG)
   waybill_sources_in(waybill_backends src/log log_options log_position log_reader log_table log_table_row log_tables
-    log_members log_scope position_record row_lookup table_read)
+    log_delayed_rows log_members log_scope position_record row_lookup table_read)
   if(WAYBILL_WITH_MYSQL)
     waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_history binlog_parser
       binlog_position binlog_server binlog_statements binlog_stream binlog_values mysql_log mysql_reader mysql_start
@@ -130,7 +130,7 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   log_members count_blocks removal_scope
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
-  shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch
+  shape adopted_filters adopted_sql adopted_table adopted_views repetitions sql_template table_facts unoffered zone_watch
   mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms
   _clock _upkeep /ages /queries adopted_copies adopted_delivery_key adopted_registration clock_watch mysql_store
   postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table

@@ -4,15 +4,14 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 waybill_library(core)
 waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint error event event_no
   event_repository janitor lifecycle limits long_texts memory_budget options origin owner product_layouts
-  published quoting redaction retry_policy routing shared_library snowflake table_model text_file time url wait wording
-  writer_findings)
+  published quoting redaction retry_policy routing shared_library snowflake subscription_tables table_model text_file
+  time url wait wording writer_findings)
 waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
-waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher flow_control
-  gate lease outage_note outage_watch outcome_settler partition_lease rate_limit relay route_window throttle type_filter
-  window
-  window_invariants)
+waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher
+  flow_control flow_limits gate lease outage_note outage_watch outcome_settler partition_lease rate_limit relay
+  route_window throttle type_filter window window_invariants)
 waybill_sources_in(waybill_core src/compat breaker endpoint_breakers gate_views)
 waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
   runner_registration
@@ -24,9 +23,9 @@ waybill_sources_in(waybill_core src/control json_note known_sources relay_list r
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
-waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue records
-  scans subscription subscription_relay subscriptions transaction worker leases under_way filter_index sender_loop
-  subscription_tables workers)
+waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue
+  queue_claims records scans subscription subscription_relay subscriptions transaction worker leases under_way
+  filter_index sender_loop workers)
 waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
   write_once late_cancels long_flights)
 if(WAYBILL_WITH_SUBSCRIPTIONS)

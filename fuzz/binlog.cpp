@@ -18,7 +18,7 @@ class Replica final : public mysql::BinlogParser::Handler {
   }
 
   void on_table_map(const mysql::TableMapName& /*name*/, std::string_view body) override {
-    images_ = mysql::read_table_map(mysql::ByteReader(body)).images;
+    images_ = mysql::read_table_map(mysql::ByteReader(body)).column_layouts;
   }
 
   void on_inserted_rows(mysql::EventType type, std::string_view body, const std::string& transaction,
@@ -50,8 +50,9 @@ void check(std::string_view input) {
     while (parser.advance({})) continue;
     return true;
   });
-  const mysql::GtidSet& gtids = parser.place().gtids;
-  must(mysql::BinlogPosition::parse(parser.place().text()).gtids.encoded() == gtids.encoded(), "a place is read back");
+  const mysql::GtidSet& gtids = parser.resume_position().gtids;
+  must(mysql::BinlogPosition::parse(parser.resume_position().text()).gtids.encoded() == gtids.encoded(),
+       "a place is read back");
 
   std::string text;
   const bool is_printed = unless_refused<StorageError>([&] {

@@ -9,11 +9,11 @@ extern "C" [[gnu::weak, gnu::visibility("default")]] void waybill_broken_invaria
 namespace waybill {
 
 /// Code that takes time to check something asks this first.
-[[nodiscard]] inline bool checks_invariants() noexcept { return &waybill_broken_invariant != nullptr; }
+[[nodiscard]] inline bool are_invariant_checks_enabled() noexcept { return &waybill_broken_invariant != nullptr; }
 
 /// `what` states what should be true.
 inline void invariant(bool holds, const char* what) noexcept {
-  if (!holds && checks_invariants()) waybill_broken_invariant(what);
+  if (!holds && are_invariant_checks_enabled()) waybill_broken_invariant(what);
 }
 
 }  // namespace waybill

@@ -30,8 +30,8 @@ constexpr Duration kMaxPauseBetweenSteps = std::chrono::seconds{1};
 
 /// How large steps may become, and how long the cleaner pauses after each.
 struct CleanupPace {
-  std::size_t most;  ///< The most events or pages in one step.
-  Duration target_duration;
+  std::size_t max_items_per_step;  ///< The most events or pages in one step.
+  Duration target_step_duration;
   int pause_percent_of_step;  ///< The pause, as a percentage of the step's duration.
 
   [[nodiscard]] Duration pause_after_step(Duration took) const {
@@ -74,8 +74,9 @@ void run_in_adaptive_steps(IDeliveryStore& clock, const CleanupPace& pace, std::
     const Duration took = clock.now() - begun;
     total += done;
     if (done == 0 || !rest(pace.pause_after_step(took))) return;
-    const std::size_t more = took < pace.target_duration / 4 ? most : most / 4;
-    most = std::clamp(took < pace.target_duration ? most + more : most - most / 4, kMinItemsPerStep, pace.most);
+    const std::size_t more = took < pace.target_step_duration / 4 ? most : most / 4;
+    most = std::clamp(took < pace.target_step_duration ? most + more : most - most / 4, kMinItemsPerStep,
+                      pace.max_items_per_step);
   }
 }
 
@@ -100,16 +101,16 @@ RetentionCleanerReport Janitor::pass() {
       report.errors.push_back(error);
     }
   };
-  attempt([&] { is_pass_ended_ = is_anothers(notes::kUpkeep.with_name(lease_entry_name_).read(store_)); });
+  attempt([&] { is_pass_ended_ = is_leased_by_other(notes::kUpkeep.with_name(lease_entry_name_).read(store_)); });
   if (!report.errors.empty()) return report;
   // Purge first: events that are old enough for that need not be archived, and a full disk gets room.
   attempt([&] { remove(Removal::purge, report.purged); });
   attempt([&] { remove(Removal::archive, report.archived); });
-  const Rest rest = [this](Duration pause) { return go_on_after(pause); };
+  const Rest rest = [this](Duration pause) { return pause_and_renew_lease(pause); };
   const auto shrink = [this](std::size_t most) { return store_maintenance_->return_space(most); };
   if (store_maintenance_ != nullptr)
     attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
-  attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
+  attempt([&] { roll_up_daily_counts(report.days); });  // Last, because only this knows when its step is the last one.
   if (report.errors.empty()) return report;
   admin::record_maintenance_failure(store_, options_.retention, report.errors.front().what());
   try {
@@ -126,14 +127,14 @@ void Janitor::resign() {
 
 // Returns whether another cleaner holds the turn. A turn that ends later than any turn can last was written under a
 // wrong clock, and is ignored.
-bool Janitor::is_anothers(const std::string& turn) {
+bool Janitor::is_leased_by_other(const std::string& turn) {
   const Timestamp now = store_.now();
   return turn != own_lease_text_ && cleaner_lease_end(turn) > now &&
          !is_ahead(cleaner_lease_end(turn), now + kMaxCleanerLeaseDuration);
 }
 
 // Takes or renews the turn. Returns false if another cleaner has it.
-bool Janitor::hold_turn() {
+bool Janitor::acquire_or_renew_lease() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxCleanerLeaseDuration);
   const Timestamp end = store_.now() + length;
   // To save writes, the turn is renewed only when a quarter of it has passed.
@@ -141,7 +142,7 @@ bool Janitor::hold_turn() {
   const std::string seen = notes::kUpkeep.with_name(lease_entry_name_).read(store_);
   std::string next = format_time(end) + " " + options_.owner;
   try {
-    if (is_anothers(seen) || !store_.replace_note(lease_entry_name_, seen, next)) return false;
+    if (is_leased_by_other(seen) || !store_.replace_note(lease_entry_name_, seen, next)) return false;
     own_lease_text_ = std::move(next);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::full) throw;  // a purge is what makes room
@@ -150,14 +151,14 @@ bool Janitor::hold_turn() {
 }
 
 // Pauses, and renews the turn. Returns false, and ends the pass, if the cleaner is to stop or has lost the turn.
-bool Janitor::go_on_after(Duration pause) {
-  is_pass_ended_ = !pause_between_steps_(pause) || !hold_turn();
+bool Janitor::pause_and_renew_lease(Duration pause) {
+  is_pass_ended_ = !pause_between_steps_(pause) || !acquire_or_renew_lease();
   return !is_pass_ended_;
 }
 
 // Returns the age at which events are removed under the store's present rules. It is never shorter than the cleaner's
 // own setting.
-std::optional<Duration> Janitor::age_now(Removal removal) {
+std::optional<Duration> Janitor::current_retention_age(Removal removal) {
   const std::optional<Duration> own = retention_age_for(removal, options_.retention);
   if (!own) return std::nullopt;
   const StoreRules rules = read_removal_rules(store_);
@@ -168,30 +169,30 @@ std::optional<Duration> Janitor::age_now(Removal removal) {
 }
 
 void Janitor::remove(Removal removal, std::size_t& total) {
-  const std::optional<Duration> first_age = age_now(removal);
+  const std::optional<Duration> first_age = current_retention_age(removal);
   if (!first_age) return;
   const Timestamp before = store_.now() - *first_age;
   if (store_maintenance_ != nullptr) {
     // A read comes first, so that a pass with nothing to remove does not write the turn for it.
     if (!store_maintenance_->has_undated() && store_maintenance_->count_due(removal, before, 1) == 0) return;
-    is_pass_ended_ = !hold_turn();
+    is_pass_ended_ = !acquire_or_renew_lease();
     if (is_pass_ended_) return;
   }
   CleanupPace pace = kGentlePace;
   int steps = 0;
-  const Rest rest = [this](Duration pause) { return go_on_after(pause); };
+  const Rest rest = [this](Duration pause) { return pause_and_renew_lease(pause); };
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
   run_in_adaptive_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
     if (++steps == kStepsBeforeCatchUpPace)
       pace = notes::kSubscriptions.read(store_).empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
-    const std::optional<Duration> age = age_now(removal);
+    const std::optional<Duration> age = current_retention_age(removal);
     if (!age) return 0;
     const Timestamp still_before = std::min(before, store_.now() - *age);
     return removal == Removal::purge ? store_.purge(still_before, most) : store_.archive(still_before, most);
   });
 }
 
-void Janitor::count_days(std::size_t& total) {
+void Janitor::roll_up_daily_counts(std::size_t& total) {
   constexpr std::size_t kDaysAtOnce = 4;
   constexpr int kMostSteps = 100;  // days may change as fast as they are counted
   try {
@@ -200,9 +201,9 @@ void Janitor::count_days(std::size_t& total) {
       const RollupResult result = store_.rollup(kDaysAtOnce);
       const Duration took = store_.now() - begun;
       total += result.days;
-      if (result.more && go_on_after(kGentlePace.pause_after_step(took))) continue;
+      if (result.more && pause_and_renew_lease(kGentlePace.pause_after_step(took))) continue;
       // A drain waits for the end of its pass, so no pause follows the last step.
-      if (!result.more && result.days != 0) (void)hold_turn();
+      if (!result.more && result.days != 0) (void)acquire_or_renew_lease();
       return;
     }
   } catch (const StorageError& error) {

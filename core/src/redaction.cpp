@@ -53,11 +53,11 @@ bool looks_random(std::string_view escaped);
 /// Any text, cut where a URL would be cut. All string_view members point into that text.
 struct UrlPieces {
   explicit UrlPieces(std::string_view whole)
-      : text(whole), scheme(text_before_any_of(whole, ":")), rest(after_separator(whole, scheme)) {
-    if (rest.starts_with("//")) {
+      : text(whole), scheme(text_before_any_of(whole, ":")), after_authority(after_separator(whole, scheme)) {
+    if (after_authority.starts_with("//")) {
       has_authority = true;
-      std::string_view authority = text_before_any_of(rest.substr(2), "/?#");
-      rest.remove_prefix(2 + authority.size());
+      std::string_view authority = text_before_any_of(after_authority.substr(2), "/?#");
+      after_authority.remove_prefix(2 + authority.size());
       if (const std::size_t at = authority.rfind('@'); at != kNotFound) {
         login = authority.substr(0, at);
         authority.remove_prefix(at + 1);
@@ -66,11 +66,11 @@ struct UrlPieces {
       port = after_separator(authority, host);
       has_port = host.size() < authority.size();
     }
-    path = text_before_any_of(rest, "?");
-    query = after_separator(rest, path);
+    path = text_before_any_of(after_authority, "?");
+    query = after_separator(after_authority, path);
   }
 
-  [[nodiscard]] bool is_web() const { return is_web_scheme(scheme); }
+  [[nodiscard]] bool has_web_scheme() const { return is_web_scheme(scheme); }
   [[nodiscard]] bool has_bad_port() const {
     const std::string_view first = takes_host_list(scheme) ? text_before_any_of(port, ",") : port;
     return has_port && (first.size() > 5 || !is_digits(first));
@@ -81,13 +81,13 @@ struct UrlPieces {
   [[nodiscard]] bool may_have_unescaped_password() const {
     if (!has_authority) return scheme != "sqlite" && scheme != "memory" && scheme != "exec";
     if (has_bad_port() || contains_text(scheme, "@")) return true;
-    if (!contains_text(rest, "@")) return false;
-    if (!is_web()) return may_hide_login_in_path();
+    if (!contains_text(after_authority, "@")) return false;
+    if (!has_web_scheme()) return may_hide_login_in_path();
     // Web addresses often have an @ in their path, as in /@me or /users/a@b. It counts only if the authority may be
     // USER:PASSWORD instead of a host, and the @ comes before any further / or =.
     const bool is_surely_host = contains_text(host, ".") || host == "localhost" || host.starts_with('[');
     const bool follows_closely =
-        contains_text(text_before_any_of(rest.substr(1), "/="), "@") && !rest.starts_with("/@");
+        contains_text(text_before_any_of(after_authority.substr(1), "/="), "@") && !after_authority.starts_with("/@");
     return (has_port || contains_text(login, ":")) && !is_surely_host && follows_closely;
   }
 
@@ -105,8 +105,8 @@ struct UrlPieces {
 
   std::string_view text;
   std::string_view scheme;
-  std::string_view rest;   ///< The rest follows the scheme and the authority.
-  std::string_view login;  ///< The login holds the user and the password.
+  std::string_view after_authority;  ///< The rest follows the scheme and the authority.
+  std::string_view login;            ///< The login holds the user and the password.
   std::string_view host;
   std::string_view port;
   std::string_view path;
@@ -165,8 +165,8 @@ void add_login_secrets(const UrlPieces& url, StringViews& secrets) {
   const std::string_view user = text_before_any_of(url.login, ":");
   const std::string_view password = after_separator(url.login, user);
   const bool is_bare = takes_bare_secret(url.scheme) && user.size() == url.login.size();
-  const bool is_token = url.is_web() ? !user.empty() && (password.empty() || looks_random(user))
-                                     : is_user_the_only_credential(url) && (is_bare || looks_random(user));
+  const bool is_token = url.has_web_scheme() ? !user.empty() && (password.empty() || looks_random(user))
+                                             : is_user_the_only_credential(url) && (is_bare || looks_random(user));
   if (is_token)
     secrets.push_back(url.login);
   else if (user.size() < url.login.size())
@@ -222,7 +222,7 @@ void add_credentials(const UrlPieces& url, StringViews& secrets) {
 /// Hides the segments of a web address's path that look like tokens, as webhook URLs often have them. The option
 /// `hide_path` turns that off, or hides the whole path.
 void add_secret_path(const UrlPieces& url, StringViews& secrets) {
-  if (!url.is_web() || url.path.size() < 2) return;
+  if (!url.has_web_scheme() || url.path.size() < 2) return;
   std::string_view hide_path = "auto";
   for (const std::string_view option : split_at_any_of(url.query, "&"))
     if (const std::string_view key = text_before_any_of(option, "="); key == "hide_path")
@@ -290,7 +290,7 @@ std::vector<std::string_view> secrets_of_url(std::string_view text) {
   const auto is_shown = [](std::string_view key) {
     return contains_text(kNonSecretHttpOptions, " " + std::string{key} + " ");
   };
-  if (url.is_web()) add_unknown_options(url.query, is_shown, secrets);
+  if (url.has_web_scheme()) add_unknown_options(url.query, is_shown, secrets);
   if (url.scheme == "exec") add_secrets_of_exec_arguments(url.path, secrets);
   return secrets;
 }

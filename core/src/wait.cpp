@@ -11,15 +11,16 @@
 namespace waybill {
 namespace {
 
-constexpr Duration kNearestZone = std::chrono::minutes{30};
-constexpr Duration kFarthestZone = std::chrono::hours{14} + kClockTolerance;
+constexpr Duration kMinTimeZoneOffset = std::chrono::minutes{30};
+constexpr Duration kMaxTimeZoneOffset = std::chrono::hours{14} + kClockTolerance;
 
 // A lease must never come out shorter than its owner thinks. A heartbeat after a small step leaves the claim ahead and
 // the lease right, so the claim's time counts only where `changed` can't be a heartbeat's.
 std::optional<Timestamp> start_of_lease(const Wait& wait, Timestamp now) {
   const bool fits = wait.changed && *wait.changed < wait.end;
   const Timestamp claimed = wait.claimed.value_or(now);
-  if (is_ahead(claimed, now) && claimed < wait.end && (!fits || wait.changed < claimed - kFarthestZone)) return claimed;
+  if (is_ahead(claimed, now) && claimed < wait.end && (!fits || wait.changed < claimed - kMaxTimeZoneOffset))
+    return claimed;
   return fits ? wait.changed : std::nullopt;
 }
 
@@ -50,9 +51,9 @@ std::optional<Duration> length_if_ahead(const Event& event, Timestamp now) noexc
 
 bool may_be_local_time(const Wait& wait, Timestamp now) noexcept {
   const Timestamp changed = wait.changed.value_or(now);
-  if (wait.status == Status::in_progress || !is_ahead(changed, now) || changed > now + kFarthestZone) return false;
+  if (wait.status == Status::in_progress || !is_ahead(changed, now) || changed > now + kMaxTimeZoneOffset) return false;
   const bool requeued = changed == wait.end;
-  return !requeued && wait.claimed < changed - kNearestZone;
+  return !requeued && wait.claimed < changed - kMinTimeZoneOffset;
 }
 
 }  // namespace waybill

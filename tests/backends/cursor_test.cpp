@@ -9,7 +9,7 @@ namespace waybill::test {
 TEST_CASE("the new-event cursor restarts from the first row after a minute even if all rows are blocked") {
   using backends::NewEventCursor;
   using namespace std::chrono_literals;
-  struct AllBlocked final : NewEventCursor::Rows {
+  struct AllBlocked final : NewEventCursor::RowScanner {
     NewEventCursor::Walk walk(std::int64_t after, std::int64_t /*until*/, std::size_t /*most*/) override {
       walks_from_the_front += after == 0 ? 1 : 0;
       return {.walked = NewEventCursor::kQuantum, .last_id = after + 1000};

@@ -53,11 +53,11 @@ TEST_CASE("a busy store leaves another writer a third of its commits, and blocks
       std::uint32_t own = 0;
       Duration worked{0};
       for (Duration now = 1h; now < start + 30s;) {
-        const Duration rest = pace.take(now, own + writer.commits, [&] { return now >= writer.began; });
+        const Duration rest = pace.on_lock_taken(now, own + writer.commits, [&] { return now >= writer.began; });
         const bool works = rest == 0us;
         const Duration held = works ? up_to(longest_hold) : 0us;
         writer.run(now += held, true);
-        pace.release(now, works ? 1 : 0);
+        pace.on_lock_released(now, works ? 1 : 0);
         writer.run(now += rest, false);
         own += works ? 1 : 0;
         worked += held;
@@ -73,8 +73,8 @@ TEST_CASE("a store does not pause between writes when it is alone on the file or
   sqlite::Pace pace;
   std::uint32_t commits = 0;
   for (Duration now = 1h; now < 1h + 2s; now += alone ? 1ms : 4ms) {
-    REQUIRE(pace.take(now, commits += alone ? 1 : 2, [&] { return !alone; }) == 0us);
-    pace.release(now + 1ms, 1);
+    REQUIRE(pace.on_lock_taken(now, commits += alone ? 1 : 2, [&] { return !alone; }) == 0us);
+    pace.on_lock_released(now + 1ms, 1);
   }
   CHECK(pace.supersedes({}, 2h));
   CHECK_FALSE(pace.supersedes({}, 1min));  // after a boot

@@ -44,7 +44,7 @@ TEST_CASE("in an existing table, a due time that daylight saving repeats is read
 }
 
 TEST_CASE("a local time that daylight saving skips is converted to the moment of the clock change") {
-  const auto berlin = backends::TimeZone::named("Europe/Berlin");
+  const auto berlin = backends::TimeZone::find_or_throw("Europe/Berlin");
   const Timestamp change = parse_time("2027-03-28T01:00:00Z").value();
   const Timestamp first_skipped = parse_time("2027-03-28T02:00:00Z").value();  // A local time has the same digits.
   CHECK(berlin->from_steady(first_skipped - 1s) == change - 1s);
@@ -53,7 +53,7 @@ TEST_CASE("a local time that daylight saving skips is converted to the moment of
 }
 
 TEST_CASE("conversion to local time is monotonic and reversible across daylight saving changes") {
-  const auto berlin = backends::TimeZone::named("Europe/Berlin");
+  const auto berlin = backends::TimeZone::find_or_throw("Europe/Berlin");
   for (const char* change : {"2027-03-28T01:00:00Z", "2027-10-31T01:00:00Z"})
     for (Duration away = -3h; away < 3h; away += 10min) {
       const Timestamp time = parse_time(change).value() + away;

@@ -51,11 +51,11 @@ class Flowing {
     return event;
   }
   Sent begin(const Event& event, std::size_t load = 1) {
-    flow.begin(event, load == 1, now, settings);
+    flow.note_delivery_start(event, load == 1, now, settings);
     return {event, {{now, ++number}, load, 16, true}};
   }
   void end(const Sent& sent, const Outcome& outcome = Outcome::delivered()) {
-    flow.record(sent.event, outcome, sent.tried, {now, ++number}, settings);
+    flow.record_outcome(sent.event, outcome, sent.tried, {now, ++number}, settings);
   }
   void send(const Event& event, const Outcome& outcome, Duration takes = 10ms, std::size_t load = 1) {
     const Sent sent = begin(event, load);
@@ -97,7 +97,7 @@ TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never
   CHECK_FALSE(flow.yields_to_other_relays(now + 1s, settings));
   send_new(10'000, GENERATE(Outcome::retry("HTTP 500"), doubtful()));
   CHECK(flow.claim_limit(now) == kUnlimited);
-  CHECK(flow.pause(now, settings) > 19s);
+  CHECK(flow.next_pause_length(now, settings) > 19s);
   now += 1min;
   (void)begin(failed(fresh()));
   CHECK(flow.next_retries_at(now, settings) == now + 30s);
@@ -138,7 +138,7 @@ TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and more even
   const Duration retry_after = GENERATE(0s, 45s);
   for (int& round : rounds) {
     for (; flow.claim_limit(now) > 0; ++round) send_new(1, refusal(retry_after), 0s);
-    CHECK(flow.pause_end() == now + std::max(retry_after, flow.pause(now, settings)));
+    CHECK(flow.pause_end() == now + std::max(retry_after, flow.next_pause_length(now, settings)));
     now = flow.pause_end();
   }
   CHECK(rounds == std::vector{16, 48, 192, 768, 1000, 1000, 1000});
@@ -151,7 +151,7 @@ TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after 
   const Event event = fresh();
   send(event, refusal(1h));
   const Timestamp end = now + 1h;
-  CHECK(flow.delay_without_attempt(event, refusal(1h), settings) < 1s);
+  CHECK(flow.uncharged_retry_delay(event, refusal(1h), settings) < 1s);
   CHECK(flow.next_retries_at(now, settings) == end);
   CHECK(flow.claim_limit(now) == kUnlimited);
   const bool is_tried = GENERATE(false, true);
@@ -162,23 +162,23 @@ TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after 
 }
 
 TEST_CASE_METHOD(Flowing, "without a preset, a refusal pauses an endpoint, but an often refused event waits alone") {
-  settings.probing = {};
+  settings.probing_rules = {};
   const Event bad = fresh();
   const Sent earlier = begin(fresh());
   send(bad, refusal(1min));
   end(earlier);
   CHECK(flow.pause_end() == now + 1min);
-  CHECK_FALSE(flow.delay_without_attempt(bad, refusal(1min), settings));
+  CHECK_FALSE(flow.uncharged_retry_delay(bad, refusal(1min), settings));
   flow.try_now(now);
   CHECK(flow.claim_limit(now) == 1);
   send_new(1);
   for (const Duration wait : {1500ms, 2250ms, 3375ms}) {
     send(bad, refusal());
-    CHECK(flow.delay_without_attempt(bad, refusal(), settings) == wait);
+    CHECK(flow.uncharged_retry_delay(bad, refusal(), settings) == wait);
   }
-  CHECK(flow.delay_without_attempt(bad, refusal(1min), settings) == 1min);
+  CHECK(flow.uncharged_retry_delay(bad, refusal(1min), settings) == 1min);
   for (int count = 0; count < 40; ++count) send(bad, refusal());
-  CHECK(flow.delay_without_attempt(bad, refusal(), settings) == 5min);
+  CHECK(flow.uncharged_retry_delay(bad, refusal(), settings) == 5min);
   CHECK_FALSE(flow.down_since());
 }
 
@@ -188,10 +188,10 @@ TEST_CASE_METHOD(Flowing, "an unreachable endpoint gets one probe at a time, unl
   now += 1s;
   const Sent probe = begin(fresh());
   end(earlier, Outcome::unavailable("refused"));
-  CHECK(flow.outages() == 1);
+  CHECK(flow.outage_count() == 1);
   CHECK(flow.claim_limit(now + 59s) == 0);
   CHECK(flow.claim_limit(now + 1min) == 1);
-  flow.cancel(probe.tried);
+  flow.note_not_sent(probe.tried);
   CHECK(flow.claim_limit(now) == 1);
 }
 
@@ -283,11 +283,11 @@ TEST_CASE_METHOD(Flowing, "concurrency is reduced when requests queue up at the 
   for (const Sent& one : std::span(all).first(14)) {
     now += 700ms;
     end(one);
-    CHECK(flow.concurrency() == (one.tried.load < 8 ? kUnlimited : 5));
+    CHECK(flow.concurrency_limit() == (one.tried.in_flight_count < 8 ? kUnlimited : 5));
   }
   CHECK(limits() == Limits{{"", "queueing", 5}});
   send_new(50);
-  CHECK(flow.concurrency() == 15);
+  CHECK(flow.concurrency_limit() == 15);
   send_new(4);
   CHECK(limits().empty());
 }
@@ -311,11 +311,11 @@ TEST_CASE_METHOD(Flowing,
   SECTION("one has arrived") {
     end(all[0]);
     end(all[4], doubtful());
-    CHECK(flow.concurrency() == 3);
+    CHECK(flow.concurrency_limit() == 3);
     send(fresh(), doubtful(), 10s, 3);
     expected = 2;
   }
-  CHECK(flow.concurrency() == expected);
+  CHECK(flow.concurrency_limit() == expected);
 }
 
 TEST_CASE_METHOD(Flowing, "queueing at the receiver is detected even if it answers a burst in reverse order") {
@@ -324,19 +324,19 @@ TEST_CASE_METHOD(Flowing, "queueing at the receiver is detected even if it answe
     now += 700ms;
     end(all[at]);
   }
-  CHECK(flow.concurrency() == 6);
+  CHECK(flow.concurrency_limit() == 6);
 }
 
 TEST_CASE_METHOD(Flowing, "after an ambiguous failure only one request is sent, until it ends or a second has passed") {
   (void)begin(fresh());
-  CHECK(flow.has_room(15, now));
+  CHECK(flow.can_begin_delivery(15, now));
   send_new(1, doubtful());
   const Sent first = begin(fresh());
-  CHECK_FALSE(flow.has_room(1, now + 999ms));
-  CHECK(flow.has_room(15, now + 1s));
+  CHECK_FALSE(flow.can_begin_delivery(1, now + 999ms));
+  CHECK(flow.can_begin_delivery(15, now + 1s));
   end(first);
-  CHECK(flow.has_room(1, now));
-  CHECK_FALSE(flow.has_room(2, now));
+  CHECK(flow.can_begin_delivery(1, now));
+  CHECK_FALSE(flow.can_begin_delivery(2, now));
 }
 
 TEST_CASE_METHOD(Flowing, "an endpoint at which everything times out gets fewer and fewer requests at once") {
@@ -368,21 +368,21 @@ TEST_CASE_METHOD(Flowing, "a second outage right after a recovery lowers the con
   send_new(49, Outcome::delivered(), 1s);
   CHECK(limits() == Limits{{"", "outage", 6}});
   send_new(10, Outcome::delivered(), 1s);
-  CHECK(flow.concurrency() == 7);
+  CHECK(flow.concurrency_limit() == 7);
 }
 
 TEST_CASE_METHOD(Flowing,
                  "a failure counts as an attempt if it is the event's first, or another event has succeeded since") {
   const Outcome failure = Outcome::retry("HTTP 500");
-  CHECK(flow.attempts_for(fresh(), failure, false, settings) == 1);
-  CHECK(flow.attempts_for(fresh(), failure, true, settings) == 0);
+  CHECK(flow.attempts_to_charge(fresh(), failure, false, settings) == 1);
+  CHECK(flow.attempts_to_charge(fresh(), failure, true, settings) == 0);
   send_new(1);
   now += 1ms;
   const Event event = failed(fresh(), 1);
-  CHECK(flow.attempts_for(event, failure, false, settings) == 0);
-  CHECK(flow.attempts_for(failed(fresh(), 5), failure, false, settings) == 1);
+  CHECK(flow.attempts_to_charge(event, failure, false, settings) == 0);
+  CHECK(flow.attempts_to_charge(failed(fresh(), 5), failure, false, settings) == 1);
   send_new(1);
-  CHECK(flow.attempts_for(event, failure, true, settings) == 1);
+  CHECK(flow.attempts_to_charge(event, failure, true, settings) == 1);
   for (int count = 0; count < 3; ++count) send(failed(fresh(), 2), failure);
   CHECK(flow.condition() == DestinationCondition::suspect);
 }
@@ -395,7 +395,7 @@ TEST_CASE_METHOD(Flowing,
     for (int count = 0; count < 16; ++count) send(fresh(), doubtful(), count == 0 ? 0s : takes, 9);
     send_new(1);
   }
-  CHECK(flow.concurrency() == (takes == 10s ? kUnlimited : 6));
+  CHECK(flow.concurrency_limit() == (takes == 10s ? kUnlimited : 6));
 }
 
 TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower the concurrency") {
@@ -409,14 +409,14 @@ TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower t
 TEST_CASE_METHOD(Flowing, "failures recorded by another relay throttle this relay's retries until a success") {
   const FailureRun noted{now - 50s, now - 50s, true};
   CHECK_FALSE(flow.is_failure_run_over(noted));
-  flow.adopt(noted);
+  flow.merge_stored_failure_run(noted);
   (void)begin(failed(fresh()));
   CHECK(flow.next_retries_at(now, settings) == now + 10s);
   CHECK_FALSE(flow.yields_to_other_relays(now, settings));
   CHECK_FALSE(flow.is_probe_overdue(now + 12s));
   CHECK(flow.is_probe_overdue(now + 13s));
   SECTION("by a delivery") { send_new(1); }
-  SECTION("with no failed event left") { flow.end_run(now); }
+  SECTION("with no failed event left") { flow.end_failure_run(now); }
   CHECK(flow.is_failure_run_over(noted));
   CHECK(flow.is_healthy_and_unlimited());
 }

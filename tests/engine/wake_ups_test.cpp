@@ -10,7 +10,7 @@
 namespace waybill::test {
 namespace {
 
-/// Does what the threads of IdleWorkers do under their mutex, and records apart from WakeUps who has to be woken.
+/// Does what the threads of IdleWorkers do under their mutex, and records apart from WakeUpTracker who has to be woken.
 class IdleCrew {
  public:
   explicit IdleCrew(std::size_t workers) : workers_(workers) {}
@@ -49,7 +49,7 @@ class IdleCrew {
 
  private:
   struct Member {
-    std::optional<WakeUps::WaitingWorker> sleeper;  ///< It is empty while the worker claims.
+    std::optional<WakeUpTracker::WaitingWorker> sleeper;  ///< It is empty while the worker claims.
     std::uint64_t wake_alls_seen{0};
     bool must_wake{false};
   };
@@ -65,14 +65,14 @@ class IdleCrew {
     for (std::size_t number = 0; number < workers_.size(); ++number) wait(number);
   }
 
-  WakeUps wake_ups_;
+  WakeUpTracker wake_ups_;
   std::vector<Member> workers_;
 };
 
 }  // namespace
 
 TEST_CASE("a wake-up that comes between a worker's claim and its wait is not lost") {
-  WakeUps wake_ups;
+  WakeUpTracker wake_ups;
   const std::uint64_t before_claim = wake_ups.wake_all_count();
   wake_ups.signal_wake_all();
   CHECK(wake_ups.is_woken(wake_ups.begin_wait(0, true, before_claim)));

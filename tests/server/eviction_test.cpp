@@ -27,17 +27,18 @@ class FullServer {
 
 TEST_CASE_METHOD(FullServer, "an overloaded server closes the oldest silent connection first, after a grace period") {
   come(60, ConnectionPhase::idle);
-  come(1, ConnectionPhase::body);
+  come(1, ConnectionPhase::reading_body);
   now += 20s;
-  const ConnectionSlot& silent = come(39, ConnectionPhase::head);
+  const ConnectionSlot& silent = come(39, ConnectionPhase::reading_headers);
   REQUIRE(goes_after(100ms) == nullptr);
   REQUIRE(goes_after(200ms) == &silent);
 }
 
 TEST_CASE_METHOD(FullServer,
                  "an overloaded server closes a connection of the address that has the most, not the oldest") {
-  const ConnectionPhase phase = GENERATE(ConnectionPhase::head, ConnectionPhase::discarding_body, ConnectionPhase::body,
-                                         ConnectionPhase::sending_response, ConnectionPhase::idle);
+  const ConnectionPhase phase =
+      GENERATE(ConnectionPhase::reading_headers, ConnectionPhase::discarding_body, ConnectionPhase::reading_body,
+               ConnectionPhase::sending_response, ConnectionPhase::idle);
   come(5, phase, "device");
   const ConnectionSlot& first = come(95, phase, "crowd");
   REQUIRE(goes_after(1s) == &first);
@@ -45,7 +46,7 @@ TEST_CASE_METHOD(FullServer,
 
 TEST_CASE_METHOD(FullServer,
                  "an overloaded server closes trickling and stalled transfers before a slow but steady one") {
-  const ConnectionPhase phase = GENERATE(ConnectionPhase::body, ConnectionPhase::sending_response);
+  const ConnectionPhase phase = GENERATE(ConnectionPhase::reading_body, ConnectionPhase::sending_response);
   ConnectionSlot& device = come(1, phase);
   ConnectionSlot& trickle = come(1, phase);
   for (int second = 0; second < 5; ++second) {
@@ -62,8 +63,8 @@ TEST_CASE_METHOD(FullServer,
 
 TEST_CASE_METHOD(FullServer,
                  "no connection is closed to make room while the server's own handlers are the bottleneck") {
-  come(95, ConnectionPhase::handler);
-  come(5, ConnectionPhase::body);
+  come(95, ConnectionPhase::awaiting_handler);
+  come(5, ConnectionPhase::reading_body);
   REQUIRE(goes_after(1min) == nullptr);
 }
 

@@ -21,8 +21,8 @@ TEST_CASE("a spool buffer returns the appended bytes and frees its quota, both i
   REQUIRE(middle == "aabb");
   REQUIRE_FALSE(server::Spool{space}.append(whole));
   REQUIRE(spool.take() == whole);
-  REQUIRE(space.all == 0);
-  REQUIRE(space.in_memory == 0);
+  REQUIRE(space.used_total_bytes == 0);
+  REQUIRE(space.used_memory_bytes == 0);
 }
 
 }  // namespace

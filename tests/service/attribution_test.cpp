@@ -26,7 +26,7 @@ TEST_CASE("reconcile never sends an event again to a destination other than the 
   const bool is_selected_by_request = GENERATE(false, true);
   CHECK(attribute_absent_event({.reach = Reach::elsewhere,
                                 .is_selected_by_request = is_selected_by_request,
-                                .is_named_by_number = is_selected_by_request}) == Attribution::elsewhere);
+                                .is_named_by_number = is_selected_by_request}) == Attribution::sent_elsewhere);
   CHECK(attribute_absent_event({.reach = Reach::elsewhere,
                                 .same_kind_has_arrived = true,
                                 .is_selected_by_request = is_selected_by_request}) ==

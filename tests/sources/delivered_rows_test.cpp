@@ -42,17 +42,17 @@ class FollowedRows {
     return filter;
   }
   /// Returns the rows that are left after that time.
-  Numbers clean(input::DeliveredRows& rows, Duration time = Seconds{10}) {
+  Numbers clean(input::DeliveredRowEraser& rows, Duration time = Seconds{10}) {
     clock->advance(time);
     while (rows.erase_some_due_rows(erase)) continue;
     return left();
   }
-  Numbers clean(input::RowsOfPurgedEvents& rows) {
+  Numbers clean(input::PurgedEventRowEraser& rows) {
     (void)store->purge(Timestamp::max(), SIZE_MAX);
     rows.erase_due(erase);
     return left();
   }
-  void read(input::RowsOfPurgedEvents& rows, const std::vector<NewEvent>& events) {
+  void read(input::PurgedEventRowEraser& rows, const std::vector<NewEvent>& events) {
     for (const NewEvent& event : events) {
       const LogEvent row = row_of(event);
       rows.add({&row, 1});
@@ -96,7 +96,7 @@ TEST_CASE_METHOD(
     FollowedRows,
     "delete_after: undelivered events block the deletion of no other row, and their rows go after delivery") {
   const bool restarts = GENERATE(false, true);
-  std::optional<input::DeliveredRows> rows(std::in_place, *store, "log", Seconds{0});
+  std::optional<input::DeliveredRowEraser> rows(std::in_place, *store, "log", Seconds{0});
   NewEvent delayed = make_event("delayed");
   delayed.next_retry_time = kNow + std::chrono::minutes{1};
   insert({make_event("bad"), make_event("blocked"), make_event("cancelled"), delayed});
@@ -122,7 +122,7 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept for the configured time, and deleted only once") {
-  input::DeliveredRows rows(*store, "log", Seconds{100});
+  input::DeliveredRowEraser rows(*store, "log", Seconds{100});
   insert({make_event("first")});
   route();
   CHECK(clean(rows, Seconds{50}) == Numbers{"first"});
@@ -136,8 +136,8 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept for the configured t
 
 TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept until every subscription has finished with its event") {
   const bool is_straight = GENERATE(false, true);
-  input::DeliveredRows by_store(*store, "log", Seconds{0});
-  input::RowsOfPurgedEvents straight(*store, 1000);
+  input::DeliveredRowEraser by_store(*store, "log", Seconds{0});
+  input::PurgedEventRowEraser straight(*store, 1000);
   const auto left_now = [&] { return is_straight ? clean(straight) : clean(by_store); };
   Subscriptions subscriptions(*store);
   REQUIRE(subscriptions.add(subscription_named("billing")));
@@ -164,7 +164,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept until every subscrip
 }
 
 TEST_CASE_METHOD(FollowedRows, "delete_after: a deletion that fails is tried again, also by the next run") {
-  std::optional<input::DeliveredRows> rows(std::in_place, *store, "log", Seconds{0});
+  std::optional<input::DeliveredRowEraser> rows(std::in_place, *store, "log", Seconds{0});
   insert({make_event("locked")});
   route();
   locked = "locked";
@@ -179,21 +179,21 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a deletion that fails is tried aga
 }
 
 TEST_CASE_METHOD(FollowedRows, "delete_after: any number of scattered dead events takes bounded memory") {
-  input::DeliveredRows rows(*store, "log", Seconds{0});
-  constexpr std::size_t kDead = input::DeliveredRows::kMaxWaitingRanges + 100;
+  input::DeliveredRowEraser rows(*store, "log", Seconds{0});
+  constexpr std::size_t kDead = input::DeliveredRowEraser::kMaxWaitingRanges + 100;
   for (std::size_t at = 0; at < kDead; ++at)
     insert({make_event("bad" + std::to_string(at)), make_event("good" + std::to_string(at))});
   route();
   CHECK(clean(rows).size() == kDead);
-  CHECK(rows.waiting_ranges() == input::DeliveredRows::kMaxWaitingRanges);
+  CHECK(rows.waiting_range_count() == input::DeliveredRowEraser::kMaxWaitingRanges);
   REQUIRE(store->requeue({}, SIZE_MAX) == kDead);
   for (const Event& event : store->claim(claim_request(10000)).events) succeed(*store, event);
   CHECK(clean(rows).empty());
-  CHECK(rows.waiting_ranges() == 0);
+  CHECK(rows.waiting_range_count() == 0);
 }
 
 TEST_CASE_METHOD(FollowedRows, "delete_after: a clock that is set back keeps no row waiting") {
-  input::DeliveredRows rows(*store, "log", Seconds{0});
+  input::DeliveredRowEraser rows(*store, "log", Seconds{0});
   insert({make_event("e")});
   CHECK(clean(rows).size() == 1);
   clock->advance(-std::chrono::hours{5});
@@ -202,7 +202,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a clock that is set back keeps no 
 }
 
 TEST_CASE_METHOD(FollowedRows, "delete_after straight through: only the rows of events that have left are deleted") {
-  input::RowsOfPurgedEvents rows(*store, 1000);
+  input::PurgedEventRowEraser rows(*store, 1000);
   const std::string long_number = "bad" + std::string(70, 'x');
   read(rows, {make_event("bad"), make_event(long_number), make_event("good")});
   // One row repeats the event of another, and one gives no event.
@@ -221,7 +221,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after straight through: only the rows of 
 
 TEST_CASE_METHOD(FollowedRows,
                  "delete_after straight through: a row whose deletion fails is tried again, with bounded memory") {
-  input::RowsOfPurgedEvents rows(*store, 1000);
+  input::PurgedEventRowEraser rows(*store, 1000);
   failure = GENERATE(ErrorCode::busy, ErrorCode::denied);
   locked = "locked";
   for (const char* number : {"locked", "later"}) {

@@ -28,8 +28,8 @@ struct BatchModel {
       stored = batches.size() - 1;
       return;
     }
-    positions.note_returned(std::to_string(batches.size()), any_below(3), any_below(10) == 0);
-    batches.push_back(positions.returned());
+    positions.note_received(std::to_string(batches.size()), any_below(3), any_below(10) == 0);
+    batches.push_back(positions.received());
   }
 
   /// Saves as a source does. `safe` is the last batch whose events would outlast a crash.
@@ -39,8 +39,8 @@ struct BatchModel {
       if (std::exchange(saved, safe) != safe) saved_at = now;
     }
     RC_ASSERT(positions.saved().position == batches[saved].position);
-    RC_ASSERT(batches[saved].forced_saves == batches[safe].forced_saves);
-    RC_ASSERT(batches[saved].rows == batches[safe].rows || now - saved_at < 1s);
+    RC_ASSERT(batches[saved].forced_save_count == batches[safe].forced_save_count);
+    RC_ASSERT(batches[saved].row_count == batches[safe].row_count || now - saved_at < 1s);
     RC_ASSERT(saved == safe || now - saved_at < 10s);
   }
 };
@@ -59,7 +59,7 @@ TEST_CASE("with a durable store, the saved log position follows the stored event
 TEST_CASE("with a memory store, the saved log position never passes an undelivered event or undeleted row") {
   check_property("as the model", [] {
     const bool deletes_rows = *rc::gen::arbitrary<bool>();
-    input::StraightPositions positions(deletes_rows);
+    input::StraightThroughPositions positions(deletes_rows);
     BatchModel model{positions};
     std::size_t delivered = 0;
     std::size_t deleted = 0;
@@ -68,7 +68,7 @@ TEST_CASE("with a memory store, the saved log position never passes an undeliver
       delivered += any_below(model.stored - delivered + 1);
       positions.note_delivered(model.batches[delivered]);
       if (deletes_rows && any_below(3) == 0) {
-        positions.note_deleted();
+        positions.note_rows_deleted();
         deleted = delivered;
       }
       model.save_and_check(deletes_rows ? deleted : delivered);
@@ -81,7 +81,7 @@ TEST_CASE("a log position is saved once a second while rows arrive, and every te
   input::DurablePositions positions;
   int saves = 0;
   for (Duration now = 1h; now < 1h + 1min; now += 100ms) {
-    positions.note_returned(std::to_string(now.count()), has_rows ? 1 : 0, false);
+    positions.note_received(std::to_string(now.count()), has_rows ? 1 : 0, false);
     positions.note_stored();
     if (!positions.is_save_due(now)) continue;
     positions.note_saved(now);
@@ -93,18 +93,18 @@ TEST_CASE("a log position is saved once a second while rows arrive, and every te
 TEST_CASE("a reconnecting reader resumes from the stored position only if another reader has changed it") {
   input::DurablePositions positions;
   positions.on_metadata_written("1");
-  positions.note_returned("2", 1, false);
+  positions.note_received("2", 1, false);
   positions.on_metadata_read("1");
-  CHECK(positions.returned().position == "2");
+  CHECK(positions.received().position == "2");
   positions.on_metadata_read("9");
-  CHECK(positions.returned().position == "9");
-  CHECK(positions.safe().position == "9");
+  CHECK(positions.received().position == "9");
+  CHECK(positions.safe_to_save().position == "9");
 }
 
 TEST_CASE("delivery progress is reported to the log every ten seconds until it reaches the saved position") {
   input::DurablePositions positions;
   CHECK_FALSE(positions.is_report_due(1h));
-  positions.note_returned("1", 5, false);
+  positions.note_received("1", 5, false);
   positions.note_stored();
   positions.note_saved(1h);
   CHECK(positions.is_report_due(1h));

@@ -16,8 +16,9 @@ TEST_CASE("a consumer's saved position survives a round trip, and malformed ones
 }
 
 TEST_CASE("a consumer that joins another group does not reuse the old group's offsets") {
-  const std::string checkpoint = brokers::format_partition_checkpoint({{"orders", {{0, {.next = 7}}}}}, "billing");
-  CHECK(brokers::parse_partition_checkpoint(checkpoint, "billing").at("orders").at(0).next == 7);
+  const std::string checkpoint =
+      brokers::format_partition_checkpoint({{"orders", {{0, {.next_offset = 7}}}}}, "billing");
+  CHECK(brokers::parse_partition_checkpoint(checkpoint, "billing").at("orders").at(0).next_offset == 7);
   CHECK(brokers::parse_partition_checkpoint(checkpoint, "shipping").empty());
 }
 

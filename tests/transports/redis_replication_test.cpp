@@ -59,7 +59,7 @@ TEST_CASE("a silent Redis replica is waited for once, and not again when Redis d
   const auto info = [](int lag) {
     return parse_primary_info("connected_slaves:1\r\nslave0:state=online,offset=9,lag=" + std::to_string(lag) + "\r\n");
   };
-  CHECK(info(29) == PrimaryInfo{.replicas = 1, .had_replicas = false});
+  CHECK(info(29) == PrimaryInfo{.online_replicas = 1, .had_replicas = false});
   CHECK(info(30) == PrimaryInfo{.had_replicas = false, .silent_replicas = 1});
   const auto with_a_silent_one = [](FailoverObservation seen) {
     seen.primary.silent_replicas = 1;

@@ -1,5 +1,5 @@
 // Helps `waybill setup` take over from a Debezium connector. It reads the last records of the connector's Kafka topics,
-// infers which converters wrote them, and chooses the `mode` in which Waybill writes the same format.
+// infers which converters wrote them, and chooses the `mode_option` in which Waybill writes the same format.
 
 #include "waybill/transports/connector_format.hpp"
 
@@ -22,9 +22,9 @@ using brokers::Message;
 
 /// What a connector's converters make of a row.
 struct DebeziumRecordFormat {
-  std::string_view converters;  ///< Their description, for messages.
-  std::string_view mode{};      ///< It is empty if Waybill can't write such records.
-  std::string_view key{};       ///< The value that the URL's option `key` needs, or empty for its default.
+  std::string_view converters;     ///< Their description, for messages.
+  std::string_view mode_option{};  ///< It is empty if Waybill can't write such records.
+  std::string_view key_option{};   ///< The value that the URL's option `key` needs, or empty for its default.
 };
 
 constexpr DebeziumRecordFormat kStringConverterFormat{"StringConverter", "debezium"};
@@ -99,8 +99,8 @@ Finding format_finding(const std::map<std::string, Message>& records, const Debe
       return {Finding::Level::error, "format",
               seen.append(", but '").append(topic).append("' as of ").append(other.converters),
               std::string{"add the mode= of this table's connector to the Kafka URL"} + kFormatsDocReference};
-  if (!form.mode.empty())
-    return {Finding::Level::ok, "format", seen + "; mode=" + std::string{form.mode} + " writes the same", {}};
+  if (!form.mode_option.empty())
+    return {Finding::Level::ok, "format", seen + "; mode=" + std::string{form.mode_option} + " writes the same", {}};
   return {Finding::Level::error, "format", seen + ", which Waybill can't write",
           std::string{"prepare the consumers for another format, and add its mode= to the Kafka URL"} +
               kFormatsDocReference};
@@ -131,8 +131,8 @@ ConnectorFormat survey_connector_format(std::string_view text, bool has_integer_
                             kFormatsDocReference};
   format.findings.insert(format.findings.begin(),
                          records.empty() ? assumed : format_finding(records, form, has_integer_key));
-  if (!form.mode.empty()) url.query.emplace_back("mode", form.mode);
-  if (!form.key.empty() && url.option("key") == nullptr) url.query.emplace_back("key", form.key);
+  if (!form.mode_option.empty()) url.query.emplace_back("mode", form.mode_option);
+  if (!form.key_option.empty() && url.option("key") == nullptr) url.query.emplace_back("key", form.key_option);
   format.url = url.to_string();
   return format;
 }

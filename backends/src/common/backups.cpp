@@ -68,7 +68,7 @@ AtomicFileWriter::~AtomicFileWriter() {
 
 void AtomicFileWriter::write(std::string_view bytes) { write_all(file_, bytes, target_); }
 
-void AtomicFileWriter::publish() {
+void AtomicFileWriter::commit() {
   if (::fsync(file_) != 0) throw_file_error("write", target_);
   // Unlike rename(), link() fails if the target exists. On a file system without links, the best that can be done is to
   // check for the target just before renaming.

@@ -13,7 +13,7 @@ namespace waybill::backends {
 inline constexpr std::array<std::string_view, 4> kEventTableNames{"biz_outbox_event", "biz_outbox_event_archive",
                                                                   "biz_message_event", "biz_message_event_archive"};
 
-/// A temporary file that publish() renames to its target and that is otherwise removed. Only its owner can read it.
+/// A temporary file that commit() renames to its target and that is otherwise removed. Only its owner can read it.
 class AtomicFileWriter {
  public:
   /// Throws StorageError `invalid` if the target exists and may not be replaced.
@@ -25,7 +25,7 @@ class AtomicFileWriter {
   [[nodiscard]] const std::string& path() const noexcept { return path_; }
   void write(std::string_view bytes);
   /// Throws `invalid` if a target that may not be replaced has appeared meanwhile.
-  void publish();
+  void commit();
 
  private:
   std::string target_;

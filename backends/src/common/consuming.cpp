@@ -8,7 +8,7 @@
 namespace waybill::backends {
 namespace {
 
-bool inbox_holds(Statements& statements, std::string_view consumer, std::string_view event_no) {
+bool inbox_contains(Statements& statements, std::string_view consumer, std::string_view event_no) {
   return first_text(statements.named("inbox_find").add(consumer, event_no)).has_value();
 }
 
@@ -41,13 +41,13 @@ std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEven
 }
 
 bool is_in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no) {
-  return store.guarded("inbox", [&] { return inbox_holds(store.rows(), consumer, event_no); });
+  return store.guarded("inbox", [&] { return inbox_contains(store.rows(), consumer, event_no); });
 }
 
 void add_to_inbox(OpenStore& store, std::string_view consumer, std::span<const std::string> numbers) {
   store.write("inbox", [&] {
     for (const std::string& number : numbers)
-      if (!inbox_holds(store.rows(), consumer, number))
+      if (!inbox_contains(store.rows(), consumer, number))
         store.rows().named("inbox_add").add(consumer, number).add_now().run();
   });
 }

@@ -15,7 +15,7 @@
 
 namespace waybill::backends {
 
-class ColumnTimes;
+class TimeColumnSql;
 
 /// Generates the SQL fragments that differ between SQLite, MySQL and PostgreSQL. It is immutable, with one instance for
 /// each database. No method has a default, so that a new database must decide every point.
@@ -27,7 +27,7 @@ class Dialect {
   using Column = TableFacts::Column;
 
   struct Traits {
-    std::string_view now;            ///< The store's time, in a statement that begins with Statement::add_now().
+    std::string_view now_sql;        ///< The store's time, in a statement that begins with Statement::add_now().
     std::string_view null_time_sql;  ///< NULL in place of a time.
     std::string_view integer_type;   ///< The type to which a 64-bit integer is cast.
     /// The status that an invalid row gets in the delivery table until the same transaction marks it as dead. An index
@@ -58,7 +58,7 @@ class Dialect {
   [[nodiscard]] virtual std::string quoted(std::string_view name) const = 0;
   /// Quotes the name of a user's table, which may include a schema where the database has them.
   [[nodiscard]] virtual std::string quoted_table(std::string_view name) const = 0;
-  [[nodiscard]] std::string in_row(const Column& column) const {
+  [[nodiscard]] std::string column_value_sql(const Column& column) const {
     return column.json_value_sql.empty() ? "t." + quoted(column.name) : column.json_value_sql;
   }
   /// Throws StorageError `schema` if the database can't have the model's delivery table under its name.
@@ -82,8 +82,8 @@ class Dialect {
   /// Cuts a text to what the delivery table keeps of it.
   [[nodiscard]] virtual std::string truncated_text_sql(const std::string& text) const = 0;
   /// Returns the text `front`, followed by a hash of each column. The result is stored, so it must never change.
-  [[nodiscard]] virtual std::string fingerprint(const std::string& front,
-                                                const std::vector<const Column*>& columns) const = 0;
+  [[nodiscard]] virtual std::string fingerprint_sql(const std::string& front,
+                                                    const std::vector<const Column*>& columns) const = 0;
 
   // Reading a column.
 
@@ -111,11 +111,12 @@ class Dialect {
   [[nodiscard]] virtual std::string as_parameter(const Column& column) const = 0;
   /// Returns the condition that a part of a key identifies a row, or nothing if the database guarantees it.
   [[nodiscard]] virtual std::string valid_key_part_condition(const Column& column, bool is_id) const = 0;
-  /// Throws as the constructor of ColumnTimes.
-  [[nodiscard]] virtual std::unique_ptr<const ColumnTimes> times_of(Statements& statements, const TableModel& model,
-                                                                    const TableFacts& facts) const = 0;
+  /// Throws as the constructor of TimeColumnSql.
+  [[nodiscard]] virtual std::unique_ptr<const TimeColumnSql> make_time_column_sql(Statements& statements,
+                                                                                  const TableModel& model,
+                                                                                  const TableFacts& facts) const = 0;
   /// Moves a due time into the range in which claims look.
-  [[nodiscard]] virtual std::string claimable_time(const std::string& due) const = 0;
+  [[nodiscard]] virtual std::string clamped_due_time_sql(const std::string& due) const = 0;
 
   // Writing a column.
 
@@ -140,7 +141,7 @@ class Dialect {
   [[nodiscard]] virtual bool is_searchable(std::string_view field, const Column& column) const = 0;
   /// Returns what follows a value to compare it with the only parameter, which is any text or a result of
   /// bytes_parameter(). `column` is nullptr if the value is a computed text.
-  [[nodiscard]] virtual std::string equals_parameter(const Column* column) const = 0;
+  [[nodiscard]] virtual std::string equals_parameter_sql(const Column* column) const = 0;
   /// Returns the text that is bound to find these bytes in a column that may hold bytes.
   [[nodiscard]] virtual std::string bytes_parameter(std::string_view bytes) const = 0;
 
@@ -158,7 +159,7 @@ class Dialect {
   /// original can serve it.
   [[nodiscard]] virtual std::string matches_copy_condition(const Column& original, const Column& copy) const = 0;
   /// Returns the statement that undoes `create_copy_trigger`. The name is plain text.
-  [[nodiscard]] virtual std::string drop_trigger(const std::string& name) const = 0;
+  [[nodiscard]] virtual std::string drop_trigger_sql(const std::string& name) const = 0;
 
  protected:
   constexpr Dialect() = default;

@@ -37,7 +37,7 @@ class OpenStore {
   [[nodiscard]] virtual Table& table() = 0;
   [[nodiscard]] Statements& rows() { return table().rows(); }
   /// Resets the claim cursors, because events before them have become claimable.
-  virtual void start_over() = 0;
+  virtual void reset_claim_cursors() = 0;
   /// Returns the rows that claims pass over, which outlast a connection.
   [[nodiscard]] RefusedRowState& refused_row_state() noexcept { return refused_row_state_; }
 
@@ -63,7 +63,9 @@ class OpenStore {
   void add_note(std::string_view name, std::string_view value) { change_note("add_note", name, value); }
   [[nodiscard]] bool replace_note(std::string_view name, std::string_view expected, std::string_view value);
   /// Deletes the note if it still has the value. Only SQLite supports it.
-  void forget_note(std::string_view name, std::string_view value) { change_note("forget_note", name, value); }
+  void erase_note_if_unchanged(std::string_view name, std::string_view value) {
+    change_note("forget_note", name, value);
+  }
 
  protected:
   /// Passes `work` to `run` as a Task, and returns the result of its last call.

@@ -25,17 +25,17 @@ class OwnTable : public Table {
   Statements& rows() final { return statements_; }
   Statements& view(View /*which*/) final { return statements_; }
   Statements& upkeep() final { return statements_; }
-  ClaimResult claim(const ClaimRequest& request, const Scan& scan) final {
+  ClaimResult claim(const ClaimRequest& request, const ClaimScan& scan) final {
     ClaimResult result;
     result.more = !is_claim_allowed(statements_, request);
     if (result.more) return result;
     result = scan();
     remove_archived_duplicates(*this, result);
-    if (!request.probe) positions_.move_after_last_position(result.events);  // A probe may not have written its row.
+    if (!request.probe) claim_times_.move_after_last_position(result.events);  // A probe may not have written its row.
     return result;
   }
   void write_back_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final {
-    positions_.reset_unsent_claim_times(settlements, statuses);
+    claim_times_.reset_unsent_claim_times(settlements, statuses);
   }
 
   std::optional<Event> find(std::string_view event_no) final {
@@ -52,7 +52,7 @@ class OwnTable : public Table {
 
  private:
   Statements& statements_;
-  MonotonicClaimTimes positions_{statements_};
+  MonotonicClaimTimes claim_times_{statements_};
 };
 
 }  // namespace waybill::backends

@@ -33,16 +33,16 @@ void MonotonicClaimTimes::move_after_last_position(std::vector<Event>& claimed) 
   const std::optional<Timestamp> stored =
       !last_claim_time_ || time < *last_claim_time_ ? last_position_time(statements_) : std::nullopt;
   const Timestamp reached = stored ? std::max(*stored, last_claim_time_.value_or(*stored)) : time;
-  was_last_claim_moved_ = time < reached;
-  last_claim_time_ = was_last_claim_moved_ ? reached + Duration{1} : position_of(*last).time;
-  if (!was_last_claim_moved_) return;
+  was_claim_time_advanced_ = time < reached;
+  last_claim_time_ = was_claim_time_advanced_ ? reached + Duration{1} : position_of(*last).time;
+  if (!was_claim_time_advanced_) return;
   for (Event& event : claimed) event.last_publish_time = last_claim_time_;
   statements_.run_for_ids(statements_.text("set_claim_time"), ids_of(claimed), last_claim_time_);
 }
 
 void MonotonicClaimTimes::reset_unsent_claim_times(std::span<const Settlement> settlements,
                                                    std::span<const SettleStatus> statuses) {
-  if (!was_last_claim_moved_) return;
+  if (!was_claim_time_advanced_) return;
   std::vector<std::int64_t> ids;
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (settlements[at].command != Command::succeed && statuses[at] == SettleStatus::applied)

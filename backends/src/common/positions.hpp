@@ -31,7 +31,7 @@ class MonotonicClaimTimes {
  private:
   Statements& statements_;
   std::optional<Timestamp> last_claim_time_{};
-  bool was_last_claim_moved_{false};  ///< The last claim got a later time than the clock's.
+  bool was_claim_time_advanced_{false};  ///< The last claim got a later time than the clock's.
 };
 
 }  // namespace waybill::backends

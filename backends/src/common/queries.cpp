@@ -91,7 +91,7 @@ std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit) 
 }
 
 // The query has one limit for each of its four parts: new, scheduled, failed and claimed events.
-std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
+std::vector<Event> sample_backlog_by_indexes(Statements& view, std::size_t limit) {
   std::vector<Event> events = rows_of(sample_query(view, "sample_backlog").add(limit, limit, limit, limit), read_event);
   std::erase_if(events, [](const Event& event) { return is_dead(event); });
   const auto id_before = view.driver().id_before;
@@ -202,7 +202,8 @@ Stats with_removed_event_counts(Table& table, Stats stats) {
 // Reads one page of a replay. An event's position is its claim time and its id, and `published` binds the query for the
 // delivered events after a position. The query `held` returns the channel, topic and position of the events that the
 // request's owner has in progress. The page is `complete` if no event after its start was archived or purged.
-PublishedPage read_published(Statements& statements, const PublishedRequest& request, const PublishedRows& published) {
+PublishedPage read_published(Statements& statements, const PublishedRequest& request,
+                             const PublishedRowsQuery& published) {
   PublishedPage page{.seen = request.after};
   for (const Query held(statements.named("held").add(request.owner)); held->next();)
     note_held(request, held->text(0), held->optional_text(1), {held->time(2), held->integer(3)}, page);

@@ -10,7 +10,7 @@ namespace waybill::backends {
 [[nodiscard]] std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id);
 [[nodiscard]] std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit);
 /// Implements IEventQueries::sample_backlog() for a table that has the usual indexes.
-[[nodiscard]] std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit);
+[[nodiscard]] std::vector<Event> sample_backlog_by_indexes(Statements& view, std::size_t limit);
 /// Implements sample_backlog() for a table without those indexes. `front` holds the first `limit` events by id, which
 /// may all be scheduled for later. The result adds the waiting events after them, and last the rows that have no id
 /// yet, with the id 0.
@@ -29,8 +29,9 @@ void add_counters(Table& table, Stats& stats);
 [[nodiscard]] Stats with_removed_event_counts(Table& table, Stats stats);
 
 /// Binds the dialect's statement `published`, which selects `columns` of the delivered events after a position.
-using PublishedRows = std::function<Statement&(std::string_view columns, const Position& after, std::size_t limit)>;
+using PublishedRowsQuery =
+    std::function<Statement&(std::string_view columns, const Position& after, std::size_t limit)>;
 [[nodiscard]] PublishedPage read_published(Statements& statements, const PublishedRequest& request,
-                                           const PublishedRows& published);
+                                           const PublishedRowsQuery& published);
 
 }  // namespace waybill::backends

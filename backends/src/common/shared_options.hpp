@@ -36,7 +36,7 @@ void read_shared_options(const Url& url, const Options& given, const OpenContext
   options.full_indexes = given.text("indexes") == "full" && (options.preset.empty() || given.given("indexes"));
   options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
   options.time_zone = given.text("time_zone");
-  (void)TimeZone::named(options.time_zone);
+  (void)TimeZone::find_or_throw(options.time_zone);
   options.mode = context.mode;
   options.clock = context.clock;
   options.log = context.log;

@@ -93,7 +93,8 @@ class SqlRepository final : public IEventRepository,
   std::vector<ExpiredLease> expired(std::size_t limit) override {
     if (store_.options().mode == OpenMode::read_only) return waits_->list_expired_leases(limit);
     zone_watch_.check_new_events();
-    return refused_rows_.expired(limit, [&](std::size_t most) { return clock_watch_.expired(*waits_, most); });
+    return refused_rows_.list_expired_leases(limit,
+                                             [&](std::size_t most) { return clock_watch_.expired(*waits_, most); });
   }
   Timestamp now() override { return store_.now(); }
   void refresh_clock() override { (void)waits_->now(); }
@@ -103,7 +104,7 @@ class SqlRepository final : public IEventRepository,
   std::optional<Event> find(std::string_view event_no) override {
     return store_.read("find", [&] {
       std::optional<Event> event = store_.table().find(event_no);
-      if (event) times_->put_in_units({&*event, 1});
+      if (event) times_->correct_time_units({&*event, 1});
       return event;
     });
   }
@@ -119,14 +120,14 @@ class SqlRepository final : public IEventRepository,
   }
   Stats stats(const StatsRequest& request) override {
     const auto count = [&] { return with_removed_event_counts(store_.table(), count_events(store_, request)); };
-    return with_true_oldest(store_.read("stats", count), request, *this, corrected_create_time());
+    return with_true_oldest(store_.read("stats", count), request, *this, create_time_corrector());
   }
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override {
     return store_.read("daily stats", [&] { return daily_counts(store_, request); });
   }
   Backlog backlog() override {
     return with_true_oldest(store_.read("backlog", [&] { return count_backlog(store_); }), *this,
-                            corrected_create_time());
+                            create_time_corrector());
   }
   std::vector<ChannelBacklog> backlog_by_channel() override {
     return store_.read("backlog", [&] { return count_by_channel(store_.table()); });
@@ -136,15 +137,15 @@ class SqlRepository final : public IEventRepository,
       Statements& all = store_.table().view(View::all);
       return counts_of(store_.table(), all.named(counts_by_indexes(store_) ? "count_by_indexes" : "count_in_one_pass"));
     });
-    counts.stats = with_true_oldest(counts.stats, {}, *this, corrected_create_time());
-    counts.backlog = with_true_oldest(counts.backlog, *this, corrected_create_time());
+    counts.stats = with_true_oldest(counts.stats, {}, *this, create_time_corrector());
+    counts.backlog = with_true_oldest(counts.backlog, *this, create_time_corrector());
     return counts;
   }
   std::vector<Event> sample_backlog(std::size_t limit) override {
     const auto sample = [&]() -> std::optional<std::vector<Event>> {
       Statements& view = store_.table().view(View::listed_unfinished);
       if (!view.texts().has_indexes) return std::nullopt;
-      return with_corrected_time_units(sample_by_indexes(view, limit));
+      return with_corrected_time_units(sample_backlog_by_indexes(view, limit));
     };
     std::optional<std::vector<Event>> events = store_.read("backlog", sample);
     if (events) return *std::move(events);
@@ -187,7 +188,7 @@ class SqlRepository final : public IEventRepository,
   void set_note(std::string_view name, std::string_view value) override { store_.set_note(name, value); }
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
     // With an unknown zone nobody could open the store, not even to correct the rule.
-    if (name == notes::kRules) (void)TimeZone::named(notes::kRules.parse(value).value("time_zone"));
+    if (name == notes::kRules) (void)TimeZone::find_or_throw(notes::kRules.parse(value).value("time_zone"));
     return store_.replace_note(name, expected, value);
   }
   [[nodiscard]] StoreTraits store_traits() const override {
@@ -198,12 +199,12 @@ class SqlRepository final : public IEventRepository,
   void add_note(std::string_view name, std::string_view value) override { store_.add_note(name, value); }
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override {
-    return change(narrowed(filter, transition(Command::requeue).from), Change::requeue, {}, limit);
+    return apply_operator_command(narrowed(filter, transition(Command::requeue).from), Change::requeue, {}, limit);
   }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     write_recorded(*this);  // An event that is delivered must not be cancelled.
     age_corrector_.before_cancel();
-    return change(narrowed(filter, transition(Command::cancel).from), Change::cancel, {reason}, limit);
+    return apply_operator_command(narrowed(filter, transition(Command::cancel).from), Change::cancel, {reason}, limit);
   }
   std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
     const std::optional<EventFilter> allowed = narrowed(filter, kReschedulable);
@@ -212,11 +213,11 @@ class SqlRepository final : public IEventRepository,
                          "a finished event of an existing table can't be sent again from here; set its row's status "
                          "back to pending, or insert it anew");
     write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
-    return change(allowed, Change::reschedule, {}, limit);
+    return apply_operator_command(allowed, Change::reschedule, {}, limit);
   }
   std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit) override {
     write_recorded(*this);  // An event that is delivered must not wait again.
-    return change(narrowed(filter, {Status::pending}), Change::set_due_time, {.due = due}, limit);
+    return apply_operator_command(narrowed(filter, {Status::pending}), Change::set_due_time, {.due = due}, limit);
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
     return remove(Removal::archive, before, limit, [&](const RemovalScope& scope, std::size_t most) {
@@ -244,8 +245,8 @@ class SqlRepository final : public IEventRepository,
     rollup_has_more_ = result.more;
     if (is_throttled && !result.more) {
       const Timestamp time = now();
-      rollup_throttle_.begin(time, rows_reread_per_rollup(notes::kCountBlocks.read(*this), time),
-                             std::chrono::hours{1});
+      rollup_throttle_.start_pause(time, rows_reread_per_rollup(notes::kCountBlocks.read(*this), time),
+                                   std::chrono::hours{1});
     }
     return result;
   }
@@ -256,9 +257,9 @@ class SqlRepository final : public IEventRepository,
 #endif
   IWriteOnceTable* write_once_table() override { return store_.options().table ? nullptr : &write_once_table_; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
-    if (maintenance_priority_ == Priority::background && most == 1 && !age_corrector_.has_undated())
+    if (maintenance_priority_ == Priority::background && most == 1 && !age_corrector_.has_pending_corrections())
       return removable_rows_.has_any(removal, before) ? 1 : 0;
-    return age_corrector_.count_due(removal, before, most);
+    return age_corrector_.count_removable(removal, before, most);
   }
   void work_in_background() override { maintenance_priority_ = Priority::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
@@ -295,9 +296,11 @@ class SqlRepository final : public IEventRepository,
       return nullptr;
   }
   std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows) override {
-    return age_corrector_.has_undated() ? 0 : RemovableRowFinder(store_, *this).sample(removal, before, rows);
+    return age_corrector_.has_pending_corrections()
+               ? 0
+               : RemovableRowFinder(store_, *this).sample_overdue(removal, before, rows);
   }
-  bool has_undated() override { return age_corrector_.has_undated(); }
+  bool has_undated() override { return age_corrector_.has_pending_corrections(); }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
     try {
@@ -333,7 +336,7 @@ class SqlRepository final : public IEventRepository,
 #ifndef WAYBILL_WITHOUT_RECONCILE
   void walk(const EventFilter& filter, const Visitor& visit) override {
     walk_events(store_, filter, [&](std::span<Event> events) {
-      times_->put_in_units(events);
+      times_->correct_time_units(events);
       visit(events);
     });
   }
@@ -342,10 +345,10 @@ class SqlRepository final : public IEventRepository,
 
  private:
   std::vector<Event> with_corrected_time_units(std::vector<Event> events) {
-    times_->put_in_units(events);
+    times_->correct_time_units(events);
     return events;
   }
-  CreateTimeCorrector corrected_create_time() {
+  CreateTimeCorrector create_time_corrector() {
     return [this](std::optional<Timestamp> created) { return zone_watch_.corrected_create_time(created); };
   }
 
@@ -357,7 +360,8 @@ class SqlRepository final : public IEventRepository,
   /// Archives or purges through `some`, which removes the old events within a scope. A user's command searches the
   /// whole table. Background maintenance searches only the ranges of keys in which RemovableRowFinder expects old
   /// events.
-  std::size_t remove(Removal removal, Timestamp before, std::size_t limit, const RemovableRowFinder::Remove& some) {
+  std::size_t remove(Removal removal, Timestamp before, std::size_t limit,
+                     const RemovableRowFinder::RemoveBatch& some) {
     if (limit == 0) return 0;
     age_corrector_.start_ages();
     return maintenance_priority_ == Priority::background
@@ -367,17 +371,17 @@ class SqlRepository final : public IEventRepository,
 
   /// Applies an operator's command. `allowed` is the filter narrowed to the statuses that the command may change, or
   /// nullopt if none is left. The claims' cursors are reset, since a changed event may lie before them.
-  std::size_t change(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
-                     std::size_t limit) {
+  std::size_t apply_operator_command(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
+                                     std::size_t limit) {
     const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, input, limit) : 0;
-    if (changed != 0) store_.start_over();
+    if (changed != 0) store_.reset_claim_cursors();
     return changed;
   }
 
   /// Supplies the parts of the subscription tables that depend on the database.
   class StoreSubscriptionTables final : public SqlSubscriptionTables {
    public:
-    StoreSubscriptionTables(Store& store, StoreTimes& times)
+    StoreSubscriptionTables(Store& store, StoreTimeFormat& times)
         : SqlSubscriptionTables(store), store_(store), times_(times) {}
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
@@ -386,19 +390,19 @@ class SqlRepository final : public IEventRepository,
     void wait(Duration timeout) override { store_.wait_for_commit(timeout); }
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
       std::vector<Event> events = list_events(store_, filter, page);
-      times_.put_in_units(events);
+      times_.correct_time_units(events);
       return with_duplicates_cancelled(store_.table(), std::move(events));
     }
 
    private:
     Store& store_;
-    StoreTimes& times_;
+    StoreTimeFormat& times_;
   };
 
   /// Supplies the parts of write-once delivery that depend on the database.
   class StoreWriteOnceTable final : public SqlWriteOnceTable, public detail::IDeferredIndex {
    public:
-    StoreWriteOnceTable(Store& store, EventAgeCorrector& ages, RefusedRows& refused)
+    StoreWriteOnceTable(Store& store, EventAgeCorrector& ages, RefusedRowHandler& refused)
         : SqlWriteOnceTable(store), store_(store), age_corrector_(ages), refused_rows_(refused) {}
     bool is_deferred() override {
       if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
@@ -419,10 +423,10 @@ class SqlRepository final : public IEventRepository,
    private:
     Store& store_;
     EventAgeCorrector& age_corrector_;
-    RefusedRows& refused_rows_;
+    RefusedRowHandler& refused_rows_;
   };
 
-  RefusedRows::WriteOperations writes() {
+  RefusedRowHandler::WriteOperations write_operations() {
     return {.claim = [this](const ClaimRequest& request) { return claim_events(store_, request); },
             .exchange = [this](std::span<const Settlement> settlements,
                                const ClaimRequest& request) { return exchange_events(store_, settlements, request); },
@@ -430,7 +434,7 @@ class SqlRepository final : public IEventRepository,
   }
 
   Store store_;
-  std::unique_ptr<StoreTimes> times_;
+  std::unique_ptr<StoreTimeFormat> times_;
   bool may_have_local_times_{!times_->has_only_epoch_times() &&
                              !store_.guarded("time zone", [this] { return times_->is_zone_configured(); })};
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
@@ -440,7 +444,7 @@ class SqlRepository final : public IEventRepository,
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
   EventAgeCorrector age_corrector_{store_, *this};
-  RefusedRows refused_rows_{store_, store_.options().table.has_value(), store_.options().log, writes()};
+  RefusedRowHandler refused_rows_{store_, store_.options().table.has_value(), store_.options().log, write_operations()};
   StoreWriteOnceTable write_once_table_{store_, age_corrector_, refused_rows_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   RemovableRowFinder removable_rows_{store_, *this};

@@ -9,7 +9,7 @@
 namespace waybill::backends {
 namespace {
 
-std::string repeated(std::string_view item, std::size_t count) {
+std::string repeated_list(std::string_view item, std::size_t count) {
   std::string text;
   for (std::size_t at = 0; at < count; ++at) text.append(at == 0 ? "" : ", ").append(item);
   return text;
@@ -87,7 +87,7 @@ std::unique_ptr<Statement> Statements::prepare_rendered(std::string sql) const {
 }
 
 template <class Prepare>
-Statement& Statements::cached(const Key& key, Prepare make) {
+Statement& Statements::get_or_prepare(const Key& key, Prepare make) {
   std::unique_ptr<Statement>& kept = cache_[key];
   if (kept == nullptr) kept = make();
   kept->added_ = 0;
@@ -95,13 +95,13 @@ Statement& Statements::cached(const Key& key, Prepare make) {
 }
 
 Statement& Statements::get(std::string_view text, const char* variant, Replacements replacements, std::size_t form) {
-  return cached({text.data(), variant, form}, [&] { return prepare(text, replacements); });
+  return get_or_prepare({text.data(), variant, form}, [&] { return prepare(text, replacements); });
 }
 
 Statement& Statements::get_list(std::string_view text, std::size_t count, const char* table) {
   const std::size_t places = driver_.list_places ? Statement::padded(count) : 0;
-  return cached({text.data(), table, places}, [&] {
-    return prepare(text, {{"list", repeated("?", places)}, {"table", table == nullptr ? "" : table}});
+  return get_or_prepare({text.data(), table, places}, [&] {
+    return prepare(text, {{"list", repeated_list("?", places)}, {"table", table == nullptr ? "" : table}});
   });
 }
 
@@ -109,7 +109,7 @@ Statement& Statements::get_list(std::string_view text, std::size_t count, const 
 // SQLite a subquery of json_each(), which ends in two brackets.
 Statement& Statements::get_for(const IdPart& part, std::string_view text, const char* table) {
   if (!part.is_range) return get_list(text, part.ids.size(), table);
-  return cached({text.data(), table, SIZE_MAX}, [&] {
+  return get_or_prepare({text.data(), table, SIZE_MAX}, [&] {
     const std::size_t list = text.rfind("IN (");
     const std::string_view closing = driver_.list_places ? ")" : "))";
     const std::size_t end = text.find(closing, list) + closing.size();
@@ -119,12 +119,14 @@ Statement& Statements::get_for(const IdPart& part, std::string_view text, const 
 }
 
 Statement& Statements::get_rows(std::string_view text, std::size_t count, std::string_view row) {
-  return cached({text.data(), nullptr, count}, [&] { return prepare(text, {{"rows", repeated(row, count)}}); });
+  return get_or_prepare({text.data(), nullptr, count}, [&] {
+    return prepare(text, {{"rows", repeated_list(row, count)}});
+  });
 }
 
 // Builds `(SELECT 0, …) UNION ALL (SELECT 1, …)` from `count` copies of the SELECT.
 Statement& Statements::get_union(std::string_view select, std::size_t count) {
-  return cached({select.data(), "union", count}, [&] {
+  return get_or_prepare({select.data(), "union", count}, [&] {
     const std::string_view rest = select.substr(std::string_view("SELECT").size());
     std::string text;
     for (std::size_t at = 0; at < count; ++at) {

@@ -156,7 +156,7 @@ class Statements {
  private:
   using Key = std::tuple<const char*, const char*, std::size_t>;
   template <class Prepare>
-  Statement& cached(const Key& key, Prepare make);
+  Statement& get_or_prepare(const Key& key, Prepare make);
 
   Driver driver_;
   TableTexts texts_;

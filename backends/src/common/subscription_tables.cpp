@@ -98,10 +98,10 @@ std::string not_needed_by_subscriptions_sql(Statements& statements, const std::s
                          statements.integer(statements.text("has_queue_index")) != 0;
   std::string condition(statements.text("unowed"));
   condition.append(" AND ").append(statements.text(has_index ? "unqueued_by_index" : "unqueued"));
-  return replaced(condition, {{"event_id", std::string(event_id)},
-                              {"event_table", "'" + table + "'"},
-                              {"changed_queue", std::to_string(changed_events_queue_number(table))},
-                              {"event_deleted", deleted}});
+  return expand_placeholders(condition, {{"event_id", std::string(event_id)},
+                                         {"event_table", "'" + table + "'"},
+                                         {"changed_queue", std::to_string(changed_events_queue_number(table))},
+                                         {"event_deleted", deleted}});
 }
 
 }  // namespace
@@ -146,8 +146,8 @@ std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> i
   return free;
 }
 
-Statement& get_unless_still_needed(Statements& statements, std::string_view text, const std::string& condition,
-                                   const char* table) {
+Statement& get_with_unneeded_condition(Statements& statements, std::string_view text, const std::string& condition,
+                                       const char* table) {
   return statements.get(
       text, table, {{"unowed", condition.empty() ? "" : " AND " + condition}, {"table", table == nullptr ? "" : table}},
       condition.empty() ? 0 : 1);
@@ -172,7 +172,7 @@ bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed
 bool SqlSubscriptionTables::discover(bool waits) {
   if (open_store_.guarded("subscriptions", [&] { return open_store_.table().traits().has_external_writers; }))
     return false;
-  return open_store_.write("subscriptions", [&] { return open_store_.table().discover(waits); });
+  return open_store_.write("subscriptions", [&] { return open_store_.table().discover_new_rows(waits); });
 }
 
 void SqlSubscriptionTables::write(const Task& task) {
@@ -203,33 +203,33 @@ SubscriptionRows::Ids SqlSubscriptionTables::unmarked(Id first, Id last, std::si
 }
 
 std::vector<SubscriptionRows::Row> SqlSubscriptionTables::rows() {
-  return rows_of(named("subscription_rows").add(event_table()), [](const Statement& row) {
+  return rows_of(named_statement("subscription_rows").add(event_table()), [](const Statement& row) {
     return Row{row.integer(0), std::string(row.text(1)), std::string(row.text(2))};
   });
 }
 
 SubscriptionRows::Id SqlSubscriptionTables::insert(const Row& row) {
-  Statement& insert = named("subscription_insert");
+  Statement& insert = named_statement("subscription_insert");
   insert.add(event_table(), row.name, row.definition).run();
   return insert.inserted_id();
 }
 
 void SqlSubscriptionTables::define(Id subscription, const std::string& definition) {
-  named("subscription_define").add(definition, subscription).run();
+  named_statement("subscription_define").add(definition, subscription).run();
 }
 
 std::optional<std::string> SqlSubscriptionTables::state(Id subscription) {
-  return first_text(named("subscription_state").add(subscription));
+  return first_text(named_statement("subscription_state").add(subscription));
 }
 
 void SqlSubscriptionTables::set_state(Id subscription, const std::string& state, bool catching_up) {
-  named("subscription_set_state").add(state, catching_up, subscription).run();
+  named_statement("subscription_set_state").add(state, catching_up, subscription).run();
 }
 
-void SqlSubscriptionTables::erase(Id subscription) { named("subscription_erase").add(subscription).run(); }
+void SqlSubscriptionTables::erase(Id subscription) { named_statement("subscription_erase").add(subscription).run(); }
 
 std::vector<std::pair<SubscriptionRows::Id, Timestamp>> SqlSubscriptionTables::next_times() {
-  BySubscription<Timestamp> times = read_subscription_times(named("subscription_next_times"));
+  BySubscription<Timestamp> times = read_subscription_times(named_statement("subscription_next_times"));
   std::erase_if(times, [](const auto& one) { return one.second == Held::kNever; });
   return times;
 }
@@ -271,7 +271,7 @@ SubscriptionRows::Ids SqlSubscriptionTables::queued_among(Id subscription, IdLis
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::queued_before(Id subscription, Timestamp time, std::size_t limit) {
-  Ids events = integers(named("queue_before").add(subscription, micros(time), limit));
+  Ids events = integers(named_statement("queue_before").add(subscription, micros(time), limit));
   std::sort(events.begin(), events.end(), open_store_.rows().driver().id_before);
   return events;
 }
@@ -295,21 +295,22 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_among(Id subscri
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_before(Id subscription, Timestamp time,
                                                                        std::size_t limit) {
   return sorted_by_event_id(open_store_.rows(),
-                            rows_of(named("held_before").add(subscription, micros(time), limit), read_held));
+                            rows_of(named_statement("held_before").add(subscription, micros(time), limit), read_held));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_by_time(Id subscription, Timestamp until,
                                                                         std::size_t limit) {
-  return rows_of(named("held_by_time").add(subscription, std::min(micros(until), micros(Held::kNever) - 1) + 1, limit),
-                 read_held);
+  return rows_of(
+      named_statement("held_by_time").add(subscription, std::min(micros(until), micros(Held::kNever) - 1) + 1, limit),
+      read_held);
 }
 
 // The index keeps dead deliveries apart, so that a subscription that skips them does not scan them.
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscription, Id aggregate, DeadHead dead,
                                                                    std::size_t limit) {
-  std::vector<Held> rows = rows_of(named("held_of").add(subscription, aggregate, 0, limit), read_held);
+  std::vector<Held> rows = rows_of(named_statement("held_of").add(subscription, aggregate, 0, limit), read_held);
   if (dead == DeadHead::skip) return rows;
-  for (const Query row(named("held_of").add(subscription, aggregate, 1, limit)); row->next();)
+  for (const Query row(named_statement("held_of").add(subscription, aggregate, 1, limit)); row->next();)
     rows.push_back(read_held(*row));
   rows = sorted_by_event_id(open_store_.rows(), std::move(rows));
   rows.resize(std::min(rows.size(), limit));
@@ -333,11 +334,13 @@ void SqlSubscriptionTables::erase_held(Id subscription, IdList events) {
 }
 
 void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
-  named("held_free").add(micros(now), subscription, micros(Held::kNever)).run();
+  named_statement("held_free").add(micros(now), subscription, micros(Held::kNever)).run();
 }
 
 std::size_t SqlSubscriptionTables::restart_held(Id subscription, Timestamp ahead, Timestamp now) {
-  return named("held_restart").add(micros(now), micros(now), subscription, micros(Held::kNever), micros(ahead)).run();
+  return named_statement("held_restart")
+      .add(micros(now), micros(now), subscription, micros(Held::kNever), micros(ahead))
+      .run();
 }
 
 std::vector<SubscriptionRows::HistoryPage> SqlSubscriptionTables::history_pages(Id subscription, IdList numbers) {
@@ -435,7 +438,7 @@ auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
   std::map<Id, Counts> all;
   // The columns are: 0 the subscription, 1 whether the deliveries are dead, 2 whether they have failed before, 3 their
   // number, and 4 when the oldest was queued.
-  for (const Query row(named("delivery_counts")); row->next();) {
+  for (const Query row(named_statement("delivery_counts")); row->next();) {
     Counts& counts = all[row->integer(0)];
     const bool dead = row->integer(1) != 0;
     (dead ? counts.dead : row->integer(2) != 0 ? counts.retrying : counts.waiting) += row->count(3);
@@ -445,7 +448,7 @@ auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
 }
 
 auto SqlSubscriptionTables::oldest_times() -> BySubscription<Timestamp> {
-  return read_subscription_times(named("subscription_oldest_times"));
+  return read_subscription_times(named_statement("subscription_oldest_times"));
 }
 
 auto SqlSubscriptionTables::history_pages_between(IdList subscriptions, Id first, Id last)

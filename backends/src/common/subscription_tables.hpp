@@ -21,8 +21,8 @@ void lock_subscriptions(Table& table);
 /// keeps replays out until that ends.
 [[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
 /// Like Statements::get(), for a query whose WHERE ends in {unowed}. `table` must be a constant.
-[[nodiscard]] Statement& get_unless_still_needed(Statements& statements, std::string_view text,
-                                                 const std::string& condition, const char* table = nullptr);
+[[nodiscard]] Statement& get_with_unneeded_condition(Statements& statements, std::string_view text,
+                                                     const std::string& condition, const char* table = nullptr);
 
 /// Calls Subscriptions::forget_history() after the last batch of a purge, and ignores its errors.
 void purge_history(IEventRepository& store, Timestamp before);
@@ -106,7 +106,7 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   /// On SQLite a statement takes no round trip, so one for each subscription is the quickest way.
   [[nodiscard]] bool is_on_server() { return open_store_.rows().driver().list_places; }
   [[nodiscard]] const std::string& event_table() { return open_store_.table().traits().name; }
-  [[nodiscard]] Statement& named(std::string_view name) { return open_store_.rows().named(name); }
+  [[nodiscard]] Statement& named_statement(std::string_view name) { return open_store_.rows().named(name); }
   /// Returns the number under which the queue table stores that subscription's queue.
   [[nodiscard]] Id queue_number_of(Id subscription);
 

@@ -12,7 +12,7 @@ namespace waybill::backends {
 
 /// Selects the rows that a query sees. The `listed` views have only rows with an id. `one` and `archived` take an event
 /// number as their parameter, and `by_row_key` takes a key.
-enum class View { all, unfinished, listed, listed_unfinished, one, archived, by_row_key };
+enum class View { all, unfinished, listed, listed_unfinished, by_event_no, archived, by_row_key };
 
 struct KeyBounds;
 struct WrongTimes;
@@ -41,7 +41,7 @@ class Table {
     bool assigns_ids_on_discovery{false};  ///< An event has the id 0 until a relay has seen it.
   };
   enum class Use { archive, daily_counts, replay };
-  using Scan = std::function<ClaimResult()>;
+  using ClaimScan = std::function<ClaimResult()>;
   using ListEvents = std::function<std::vector<Event>(const EventFilter&, const Page&)>;
 
   explicit Table(Traits traits) : traits_(std::move(traits)) {}
@@ -69,7 +69,7 @@ class Table {
   /// Searches the table, and then its archive.
   [[nodiscard]] virtual std::optional<Event> find(std::string_view event_no) = 0;
   /// Calls `scan`, which claims events in rows(), and adds what this kind of table needs.
-  [[nodiscard]] virtual ClaimResult claim(const ClaimRequest& request, const Scan& scan) = 0;
+  [[nodiscard]] virtual ClaimResult claim(const ClaimRequest& request, const ClaimScan& scan) = 0;
   /// Returns the ids of the events that an operator's command is to change. `ask` lists events.
   [[nodiscard]] virtual std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit,
                                                             const ListEvents& ask) = 0;
@@ -102,9 +102,9 @@ class Table {
   virtual void show(std::span<const std::int64_t> /*ids*/) {}
   virtual void write_back_settled(std::span<const Settlement> /*settlements*/,
                                   std::span<const SettleStatus> /*statuses*/) {}
-  virtual void rolled_back() noexcept {}
+  virtual void on_rollback() noexcept {}
   /// Reports that another connection has committed since the last claim. Stores that can't tell never call it.
-  virtual void note_commit() noexcept {}
+  virtual void on_external_commit() noexcept {}
   /// Returns a change token: a number that changes when there may be events that are not in rows() yet.
   [[nodiscard]] virtual std::int64_t change_token() { return 0; }
   /// Returns a second change token for the events that change_token() misses, such as late commits, or 0 if there are
@@ -112,7 +112,7 @@ class Table {
   [[nodiscard]] virtual std::int64_t late_change_token() { return 0; }
   /// Registers new rows in rows() as a claim would, and returns whether there may be more. Unless it `waits`, it leaves
   /// that to another connection that is already doing so.
-  virtual bool discover(bool /*waits*/) { return false; }
+  virtual bool discover_new_rows(bool /*waits*/) { return false; }
   /// Where subscriptions know events by the table's own keys, returns the first few thousand unfinished rows that have
   /// not been checked against the subscriptions' filters. Otherwise returns nullopt, and rows() has all events that
   /// subscriptions can know.
@@ -133,11 +133,13 @@ class Table {
   [[nodiscard]] virtual Statement* finish_times_query(const KeyBounds& /*keys*/, std::size_t /*limit*/) {
     return nullptr;
   }
-  /// Implements WrongTimesLog::Redate for a table without an archive, and returns how many rows it changed. It only
-  /// changes times that Waybill writes.
-  virtual std::size_t redate(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) { return 0; }
+  /// Implements WrongTimesLog::FinishTimeCorrector for a table without an archive, and returns how many rows it
+  /// changed. It only changes times that Waybill writes.
+  virtual std::size_t correct_finish_times(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) {
+    return 0;
+  }
   /// Returns the latest time among its newest events, which must therefore have passed.
-  [[nodiscard]] virtual std::optional<Timestamp> latest_change() { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<Timestamp> latest_change_time() { return std::nullopt; }
   /// Returns the script that creates what the table needs in addition to the migrations.
   [[nodiscard]] virtual std::string schema() { return {}; }
   /// Returns those of the parts that this table uses.

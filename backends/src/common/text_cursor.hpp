@@ -14,7 +14,7 @@ class TextCursor {
  public:
   explicit TextCursor(std::string_view text) : rest_(text) {}
 
-  [[nodiscard]] bool done() const { return rest_.empty(); }
+  [[nodiscard]] bool at_end() const { return rest_.empty(); }
   [[nodiscard]] std::string_view rest() const { return rest_; }
   bool skip(std::string_view wanted) { return rest_.starts_with(wanted) && (rest_.remove_prefix(wanted.size()), true); }
   /// Skips to the end if the character does not occur.

@@ -28,10 +28,10 @@ namespace waybill::backends {
   return text;
 }
 
-using Names = std::map<std::string, std::string, std::less<>>;
+using PlaceholderValues = std::map<std::string, std::string, std::less<>>;
 
 /// Replaces each `{name}` by its value in `names`. Unknown placeholders are kept, for a later step to replace.
-[[nodiscard]] inline std::string replaced(std::string_view text, const Names& names) {
+[[nodiscard]] inline std::string expand_placeholders(std::string_view text, const PlaceholderValues& names) {
   std::string result;
   std::size_t at = 0;
   for (std::size_t open = text.find('{'); open != std::string_view::npos; open = text.find('{', at)) {

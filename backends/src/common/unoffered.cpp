@@ -13,7 +13,7 @@ namespace {
 /// A row of pending_marks or pending_marks_before.
 struct PendingRow {
   std::int64_t id{0};
-  Timestamp due{};
+  Timestamp due_time{};
   bool is_offered{false};
 };
 
@@ -54,7 +54,7 @@ std::vector<PendingRow> read_pending_rows_after(Table& table, const ISubscriptio
 class PredecessorScan {
  public:
   /// The events must come latest first.
-  void add(const Event& event) { start_events_.push_back(&event); }
+  void add_start_event(const Event& event) { start_events_.push_back(&event); }
   [[nodiscard]] bool is_finished() const noexcept { return start_events_.empty(); }
 
   void bind(Table& table, Statement& query, bool is_padding) const {
@@ -63,7 +63,7 @@ class PredecessorScan {
     bind_walk_parameters(query, {is_padding ? 0 : page_size_, last_read_id_.value_or(start.id), true},
                          has_signed_ids(table.rows()));
   }
-  void read(const PendingRow& row) { page_.push_back(row); }
+  void add_row(const PendingRow& row) { page_.push_back(row); }
 
   /// Processes the page that was read. When a scan ends, its `most` earliest events are added to `found`.
   void process_page(bool (*is_before)(std::int64_t, std::int64_t), std::size_t most, ISubscriptionTables::Ids& found) {
@@ -113,7 +113,7 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<Pendin
     for (const PendingRow& row : rows)
       if (!row.is_offered) ids.push_back(row.id);
     if (rows.size() < limit) continue;
-    place = PendingPlace{later ? rows.back().due : from.due, rows.back().id};
+    place = PendingPlace{later ? rows.back().due_time : from.due, rows.back().id};
     break;
   }
   return ids;
@@ -126,12 +126,13 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   Table& table = open_store_.table();
   if (std::optional<Ids> unmarked = table.ids_without_fan_out_record()) return std::move(*unmarked);
   // A dialect that has this query creates the index when order is first needed.
-  if (!table.rows().driver().text("order_index").empty()) named("order_index").run();
+  if (!table.rows().driver().text("order_index").empty()) named_statement("order_index").run();
   std::vector<const Event*> latest_first(events.begin(), events.end());
   std::sort(latest_first.begin(), latest_first.end(),
             [&](const Event* a, const Event* b) { return is_before(b->id, a->id); });
   std::map<std::pair<std::string_view, std::string_view>, PredecessorScan> by_aggregate;
-  for (const Event* event : latest_first) by_aggregate[{event->aggregate_type, event->aggregate_id}].add(*event);
+  for (const Event* event : latest_first)
+    by_aggregate[{event->aggregate_type, event->aggregate_id}].add_start_event(*event);
   std::vector<PredecessorScan*> walks;
   walks.reserve(by_aggregate.size());
   for (auto& [aggregate, walk] : by_aggregate) walks.push_back(&walk);
@@ -142,7 +143,7 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
     query_for_each_item(
         table.rows(), "pending_marks_before", walks.size(),
         [&](Statement& query, std::size_t at, bool is_padding) { walks[at]->bind(table, query, is_padding); },
-        [&](const Statement& row, std::size_t at) { walks[at]->read(read_pending_row(table, row, 1, scratch)); });
+        [&](const Statement& row, std::size_t at) { walks[at]->add_row(read_pending_row(table, row, 1, scratch)); });
     for (PredecessorScan* walk : walks) walk->process_page(table.rows().driver().id_before, limit, found);
   }
   return found;

@@ -102,10 +102,10 @@ std::vector<OptionSpec> log_option_specs(std::span<const OptionSpec> own, std::s
 LogOptions read_log_options(const std::string& kind, const Url& url, const OpenContext& context,
                             std::span<const OptionSpec> specs, std::span<const OptionSpec> store) {
   LogOptions options{Options(url, specs), url};
-  const Options& given = options.given;
+  const Options& given = options.url_options;
   std::erase_if(options.store_url.query, [&](const auto& one) { return !has_option(store, one.first); });
   options.model = chosen_table(given.text("table"), context.table, given.text("layout")).value_or(own_table_model());
-  options.reads_existing = given.text("existing") != "skip" && !options.model.skip_existing;
+  options.reads_existing_rows = given.text("existing") != "skip" && !options.model.skip_existing;
   options.database = database_in(url);
   options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model, given.text("tables"));
   const std::string& slot = options.slot;

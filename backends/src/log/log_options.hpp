@@ -11,14 +11,14 @@ namespace waybill::logs {
 
 /// The parsed URL of a source that follows a log.
 struct LogOptions {
-  Options given;    ///< All options of the URL.
-  Url store_url{};  ///< The same URL with only the options that a store on that server accepts.
+  Options url_options;  ///< All options of the URL.
+  Url store_url{};      ///< The same URL with only the options that a store on that server accepts.
   IChangeLog::Settings settings{};
   TableModel model{};
   /// The name under which the position is saved. On PostgreSQL it also names the replication slot.
   std::string slot{};
-  std::string publication{};  ///< Only PostgreSQL has one.
-  bool reads_existing{true};  ///< Whether the first start delivers the rows that the table already has.
+  std::string publication{};       ///< Only PostgreSQL has one.
+  bool reads_existing_rows{true};  ///< Whether the first start delivers the rows that the table already has.
   std::string database{};
 };
 

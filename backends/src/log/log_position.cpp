@@ -11,25 +11,33 @@ namespace {
 
 /// Calls `visit` with the name and the member of each line. The first five lines are written even if they are empty.
 template <class Position, class Visit>
-void for_each_line(Position& position, Visit visit) {
-  visit("server", position.server), visit("at", position.at), visit("transaction", position.transaction);
-  visit("rows", position.rows), visit("generation", position.generation), visit("existing", position.reads_existing);
-  visit("reader", position.reader), visit("turn", position.fencing_token), visit("store", position.store);
-  visit("store_file", position.store_file), visit("written", position.written), visit("complete", position.is_complete);
-  visit("node", position.node), visit("version", position.version), visit("publication", position.publication);
-  visit("outlasted", position.has_slot_survived_restart), visit("committed", position.committed);
-  visit("children", position.children);
-  visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
-  visit("seen", position.seen), visit("horizon", position.transaction_id_horizon), visit("table", position.table);
-  visit("table_oid", position.table_oid), visit("floors", position.skip_floors), visit("members", position.members);
-  visit("unread", position.unread), visit("single", position.former_single_table),
+void for_each_field(Position& position, Visit visit) {
+  visit("server", position.server_identity), visit("at", position.log_coordinate),
+      visit("transaction", position.last_transaction);
+  visit("rows", position.transaction_rows_read), visit("generation", position.key_generation),
+      visit("existing", position.reads_existing_rows);
+  visit("reader", position.reader_run_id), visit("turn", position.fencing_token), visit("store", position.store_origin);
+  visit("store_file", position.store_file), visit("written", position.written_at),
+      visit("complete", position.was_drained_at_stop);
+  visit("node", position.server_instance), visit("version", position.server_major_version),
+      visit("publication", position.publication_coverage);
+  visit("outlasted", position.has_slot_survived_restart), visit("committed", position.last_commit_time);
+  visit("children", position.child_relations);
+  visit("not_before", position.seek_time), visit("gap", position.fills_gap), visit("after", position.table_read_cursor);
+  visit("seen", position.rows_read_summary), visit("horizon", position.transaction_id_horizon),
+      visit("table", position.table_or_pattern);
+  visit("table_oid", position.table_oid), visit("floors", position.skip_floors),
+      visit("members", position.followed_tables);
+  visit("unread", position.unread_tables), visit("single", position.former_single_table),
       visit("refilled", position.last_reset_transaction);
-  visit("deferred", position.deferred), visit("resumed", position.resumed);
-  visit("renamed", position.renamed), visit("strayed", position.stray_shards);
-  visit("floor_times", position.skip_floor_micros), visit("unordered", position.tables_without_floor);
-  visit("emptied", position.last_bulk_removal), visit("fresh", position.unverified), visit("aside", position.suspended);
-  visit("firsts", position.first_row_by_table), visit("listed", position.listed), visit("attached", position.attached);
-  visit("rewritten", position.rewritten_relation_files), visit("bases", position.initial_floors),
+  visit("deferred", position.deferred_table_lsns), visit("resumed", position.resumed_table_lsns);
+  visit("renamed", position.former_table_names), visit("strayed", position.stray_shards);
+  visit("floor_times", position.skip_floor_set_at_micros), visit("unordered", position.tables_without_floor);
+  visit("emptied", position.last_bulk_removal), visit("fresh", position.unverified_tables),
+      visit("aside", position.suspended_tables);
+  visit("firsts", position.first_row_by_table), visit("listed", position.tables_listed_at),
+      visit("attached", position.attach_xid_by_child);
+  visit("rewritten", position.rewritten_relation_files), visit("bases", position.initial_skip_floors),
       visit("released", position.released_lsn);
 }
 constexpr std::size_t kAlwaysWrittenLineCount = 5;
@@ -92,7 +100,9 @@ void parse_line_value(std::string_view rest, std::map<std::string, std::string>&
 /// Returns a line `column` for each column. Before them, `altered` says that columns may have moved since, and
 /// `extended` that they may only have been retyped or appended.
 std::string lines_of_shape(const TableShape& shape) {
-  std::string lines = shape.may_be_moved ? "altered\n" : shape.may_be_altered ? "extended\n" : "";
+  std::string lines = shape.may_have_reordered_columns ? "altered\n"
+                      : shape.may_have_changed_columns ? "extended\n"
+                                                       : "";
   for (const Column& one : shape.columns)
     lines.append("column ").append(one.name).append("\t").append(one.collation).append("\t").append(one.type) += '\n';
   return lines;
@@ -100,8 +110,8 @@ std::string lines_of_shape(const TableShape& shape) {
 
 void read_shape_line(std::string_view key, std::string_view rest, TableShape& shape) {
   if (key != "column") {
-    shape.may_be_altered = true;
-    shape.may_be_moved = shape.may_be_moved || key == "altered";
+    shape.may_have_changed_columns = true;
+    shape.may_have_reordered_columns = shape.may_have_reordered_columns || key == "altered";
     return;
   }
   Column& column = shape.columns.emplace_back();
@@ -128,12 +138,12 @@ std::optional<std::string> decode_word(std::string_view word) {
 // shape is written once, under a line `tables` that lists their names.
 std::string LogPosition::text() const {
   std::string lines;
-  for_each_line(*this, [&, count = std::size_t{0}](std::string_view name, const auto& member) mutable {
+  for_each_field(*this, [&, count = std::size_t{0}](std::string_view name, const auto& member) mutable {
     const auto [rest, is_set] = format_line_value(member);
     if (count++ < kAlwaysWrittenLineCount || is_set) lines.append(name).append(rest) += '\n';
   });
   std::map<std::string, std::string> names_by_shape;
-  for (const auto& [name, shape] : shapes)
+  for (const auto& [name, shape] : table_shapes)
     name.empty() ? lines += lines_of_shape(shape) : names_by_shape[lines_of_shape(shape)] += ' ' + encode_word(name);
   for (const auto& [shape, names] : names_by_shape)
     if (!shape.empty()) lines.append("tables").append(names).append("\n").append(shape);
@@ -152,13 +162,13 @@ LogPosition LogPosition::parse(std::string_view lines) {
   while (!lines.empty()) {
     std::string_view rest = detail::cut_word(lines, '\n');
     const std::string_view key = detail::cut_word(rest);
-    for_each_line(position, [&](std::string_view name, auto& member) {
+    for_each_field(position, [&](std::string_view name, auto& member) {
       if (name == key) parse_line_value(rest, member);
     });
     if (key == "tables")
       for (names.clear(); !rest.empty();) names.push_back(cut_table_name(rest));
     if (key == "column" || key == "altered" || key == "extended")
-      for (const std::string& name : names) read_shape_line(key, rest, position.shapes[name]);
+      for (const std::string& name : names) read_shape_line(key, rest, position.table_shapes[name]);
   }
   return position;
 }

@@ -39,46 +39,47 @@ std::size_t bytes_of(const LogEvent& row) {
 }  // namespace
 
 LogReader::LogReader(std::shared_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper,
-                     Server server)
+                     ServerTraits server)
     : connection_(std::move(connection)),
       options_(std::move(options)),
       position_keeper_(keeper),
       tables_(connection_->statements(), options_, server.table),
-      position_record_(*connection_, options_, server.record) {}
+      position_record_(*connection_, options_, server.record_sql) {}
 
 void LogReader::start(const std::string& position) {
   if (feed_.reader.empty()) feed_.reader = unique_owner();
   choose_position(position);
-  was_replaced_ = is_position_from_record_ && !position.empty();
+  was_position_replaced_ = is_position_from_record_ && !position.empty();
   adapt_to_changed_table();
   if (!feed_.seek.empty()) {  // The operator has given --seek: `table`, `end`, a time or a place in the log.
-    position_.reads_existing = feed_.seek == "table";
+    position_.reads_existing_rows = feed_.seek == "table";
     position_.fills_gap = false;
-    position_.after.clear();
-    position_.not_before = parse_time(feed_.seek).value_or(Timestamp{});
-    position_.seen = {};
-    position_.skip_floors = position_.skip_floor_micros = position_.initial_floors = position_.members =
-        position_.unverified = {};
-    position_.unread = position_.tables_without_floor = {};
+    position_.table_read_cursor.clear();
+    position_.seek_time = parse_time(feed_.seek).value_or(Timestamp{});
+    position_.rows_read_summary = {};
+    position_.skip_floors = position_.skip_floor_set_at_micros = position_.initial_skip_floors =
+        position_.followed_tables = position_.unverified_tables = {};
+    position_.unread_tables = position_.tables_without_floor = {};
   }
   apply_table_options();
-  if (position_.reads_existing) verify_unseen_tables();
+  if (position_.reads_existing_rows) verify_unseen_tables();
   if (feed_.seek == "table") {  // No row counts as skipped or as read, not even in a gap that lies ahead.
     position_.transaction_id_horizon = 0;
     for (const std::string& name : tables_.names()) position_.skip_floors[name] = 0;
   }
-  const bool is_first = position_.at.empty();
+  const bool is_first = position_.log_coordinate.empty();
   std::map<std::string, std::uint64_t> initial_floors;  // The floors from before the place in the log is chosen.
-  if (feed_.seek.empty() ? is_first && !position_.reads_existing : feed_.seek != "table")
-    for (const std::string& name : tables_.names()) initial_floors[name] = current_floor_of(name);
+  if (feed_.seek.empty() ? is_first && !position_.reads_existing_rows : feed_.seek != "table")
+    for (const std::string& name : tables_.names()) initial_floors[name] = current_skip_floor_of(name);
   locate_start_position();
-  if (!tables_.pattern().empty() && position_.listed == Timestamp{})  // An earlier release has not recorded it.
-    position_.listed = is_first ? server_now() : std::max(position_.committed, time_of(1));
-  const bool skips_existing = is_first && !position_.reads_existing && !has_gap_ahead();
+  if (!tables_.pattern().empty() &&
+      position_.tables_listed_at == Timestamp{})  // An earlier release has not recorded it.
+    position_.tables_listed_at = is_first ? server_now() : std::max(position_.last_commit_time, time_of(1));
+  const bool skips_existing = is_first && !position_.reads_existing_rows && !has_gap_ahead();
   if (feed_.seek.empty() ? skips_existing : feed_.seek != "table")
-    for (const std::string& name : tables_.names()) record_floor(name);
+    for (const std::string& name : tables_.names()) record_skip_floor(name);
   for (const auto& [name, base] : initial_floors)
-    if (position_.initial_floors.contains(name)) position_.initial_floors[name] = base;
+    if (position_.initial_skip_floors.contains(name)) position_.initial_skip_floors[name] = base;
 }
 
 void LogReader::choose_position(const std::string& given) {
@@ -86,51 +87,55 @@ void LogReader::choose_position(const std::string& given) {
   recorded_position_ = position_record_.read();
   if (!recorded_position_) {
     if (!given.empty()) return;
-    position_.reads_existing = options_.reads_existing;
+    position_.reads_existing_rows = options_.reads_existing_rows;
     return require_no_earlier_slot();
   }
   // A store in memory has delivered all events before its record, so any other store may take its place.
   const bool is_unnamed = position_keeper_ == PositionKeeper::caller && feed_.store.empty();
-  const bool is_others = !is_unnamed && recorded_position_->store != feed_.store;
-  if (is_others && !recorded_position_->store.empty() && !feed_.adopts)
+  const bool is_others = !is_unnamed && recorded_position_->store_origin != feed_.store;
+  if (is_others && !recorded_position_->store_origin.empty() && !feed_.adopts)
     throw StorageError(ErrorCode::schema, "slot " + options_.slot +
-                                              detail::feeds_another_store({.store = recorded_position_->store,
+                                              detail::feeds_another_store({.store = recorded_position_->store_origin,
                                                                            .file = recorded_position_->store_file}));
-  const bool is_newer = recorded_position_->reader != feed_.reader &&
+  const bool is_newer = recorded_position_->reader_run_id != feed_.reader &&
                         recorded_position_->fencing_token >= std::max<std::uint64_t>(position_.fencing_token, 1);
   is_position_from_record_ = given.empty() || (is_newer && (is_others || position_keeper_ == PositionKeeper::log));
   if (is_position_from_record_) position_ = *recorded_position_;
-  if (is_position_from_record_ && !position_.store.empty() && position_.at.empty() && is_others)
+  if (is_position_from_record_ && !position_.store_origin.empty() && position_.log_coordinate.empty() && is_others)
     report_loss("the store that was fed before has not recorded what it had delivered");
 }
 
 std::string LogReader::register_reader(std::string refusal) {
-  const auto is_mine = [&](const LogPosition& one) { return one.reader == feed_.reader && one.store == feed_.store; };
+  const auto is_mine = [&](const LogPosition& one) {
+    return one.reader_run_id == feed_.reader && one.store_origin == feed_.store;
+  };
   const bool is_registered = recorded_position_ && is_mine(*recorded_position_);
   if (!is_mine(position_) || (recorded_position_ && !is_registered))
     position_.fencing_token =
         std::max(position_.fencing_token, recorded_position_ ? recorded_position_->fencing_token : 0) + 1;
-  position_.reader = feed_.reader;
-  position_.store = feed_.store;
+  position_.reader_run_id = feed_.reader;
+  position_.store_origin = feed_.store;
   position_.store_file = feed_.file;
-  position_.written = {};
-  position_.is_complete = false;
+  position_.written_at = {};
+  position_.was_drained_at_stop = false;
   position_.released_lsn.clear();
   if (position_keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
   // A new record has no place in the log yet. It only tells the next reader whether to begin with the table's rows.
   LogPosition record = recorded_position_.value_or(
-      LogPosition{.reads_existing = position_.at.empty() ? position_.reads_existing : options_.reads_existing,
-                  .table = position_.table});
-  record.reader = feed_.reader;
+      LogPosition{.reads_existing_rows =
+                      position_.log_coordinate.empty() ? position_.reads_existing_rows : options_.reads_existing_rows,
+                  .table_or_pattern = position_.table_or_pattern});
+  record.reader_run_id = feed_.reader;
   record.fencing_token = position_.fencing_token;
-  record.store = feed_.store;
+  record.store_origin = feed_.store;
   record.store_file = feed_.file;
-  record.is_complete = false;
+  record.was_drained_at_stop = false;
   if (refusal.empty() && !(is_registered && recorded_position_->fencing_token == position_.fencing_token))
     refusal = position_record_.write(record);
   can_write_position_record_ = refusal.empty();
   if (can_write_position_record_) recorded_position_ = std::move(record);
-  if (!can_write_position_record_ && feed_.adopts && recorded_position_ && recorded_position_->store != feed_.store)
+  if (!can_write_position_record_ && feed_.adopts && recorded_position_ &&
+      recorded_position_->store_origin != feed_.store)
     throw_record_not_writable(refusal);
   return refusal;
 }
@@ -159,7 +164,7 @@ void LogReader::confirm(const std::string& position) {
   const LogPosition safe = LogPosition::parse(position);
   if (safe.fencing_token != position_.fencing_token) return;
   if (position_keeper_ == PositionKeeper::log && !has_signed_off_) write_position_record(safe);
-  release(safe);
+  release_log_before(safe);
 }
 
 void LogReader::note_delivered(const std::string& position) {
@@ -177,8 +182,8 @@ std::string LogReader::sign_off(const std::string& position, const std::string& 
   for (int round = 0; round < 2 && (round == 0 || reads_on); ++round) {
     LogPosition record = LogPosition::parse(position == delivered ? last : delivered);
     if (record.fencing_token != position_.fencing_token) record = *recorded_position_;
-    record.reader.clear();
-    record.is_complete = position == delivered;
+    record.reader_run_id.clear();
+    record.was_drained_at_stop = position == delivered;
     write_position_record(std::move(record));
     reads_on = reads_on && read_to_end();
     if (reads_on) last = position_.text();
@@ -192,7 +197,7 @@ bool LogReader::read_to_end() {
   if (!target_end_of_log()) return false;
   const Duration until = steady_time() + std::chrono::seconds{1};
   const auto is_clear = [&] { return batch_.events.empty() && batch_.deleted.empty() && !batch_.is_milestone; };
-  while (!update_position() && is_clear() && steady_time() < until) (void)advance(until - steady_time());
+  while (!update_position() && is_clear() && steady_time() < until) (void)process_next_message(until - steady_time());
   return is_clear();
 }
 
@@ -217,10 +222,10 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
   has_unchecked_rows_ = has_unchecked_rows_ || !batch_.events.empty();
   recheck_delayed_rows();
   batch_.has_caught_up = update_position() && !table_read_ && is_streaming_;
-  if (table_read_) position_.after = table_read_->place();
+  if (table_read_) position_.table_read_cursor = table_read_->resume_token();
   if (batch_.has_caught_up) {
     table_read_fingerprints_ = {};
-    position_.table = tables_.label();
+    position_.table_or_pattern = tables_.name_or_pattern();
   }
   batch_.lag = measure_lag();
   if (batch_.has_caught_up) review_tables(batch_.lag->is_behind);
@@ -249,22 +254,22 @@ void LogReader::fill_batch(Duration wait, std::size_t most_bytes) {
     if (!std::exchange(is_streaming_, true)) open_stream();
     if (!batch_.events.empty() || table_read_) until = std::min(until, now + kMaxBatchDelay);
     const bool may_end = (!batch_.events.empty() || has_table_row) && !is_in_transaction();
-    if (now >= until || !advance(may_end ? Duration{0} : until - now)) break;
+    if (now >= until || !process_next_message(may_end ? Duration{0} : until - now)) break;
   }
 }
 
 LogLag LogReader::measure_lag() {
   LogLag measured = lag();
   measured.is_behind = measured.is_behind || table_read_.has_value();
-  if (const Timestamp commit = last_commit(); commit != Timestamp{} && !table_read_)
+  if (const Timestamp commit = last_commit_time(); commit != Timestamp{} && !table_read_)
     measured.age =
         std::max(Duration{0}, server_time_ + (steady_time() - end_queried_at_.value_or(Duration{})) - commit);
   return measured;
 }
 
-void LogReader::read_table(TableRead::Snapshot snapshot, std::string gap_condition) {
+void LogReader::begin_table_read(TableRead::Snapshot snapshot, std::string gap_condition) {
   table_read_.emplace(std::move(snapshot), tables_, position_,
-                      TableRead::ReadOptions{std::move(gap_condition), options_.reads_existing, is_streaming_});
+                      TableRead::ReadOptions{std::move(gap_condition), options_.reads_existing_rows, is_streaming_});
 }
 
 void LogReader::read_table_row() {
@@ -274,9 +279,9 @@ void LogReader::read_table_row() {
     else
       table_read_fingerprints_[fingerprint_overwrite_count_++ % kMaxRememberedRowHashes] =
           row.ranked_fingerprint.fingerprint;
-    row.row.place = LogRow::kExisting + row.row.event.event_no;
+    row.log_event.place = LogRow::kExisting + row.log_event.event.event_no;
     check_zone(table, row, std::nullopt);
-    const Timestamp now = row.due ? SystemClock{}.now() : Timestamp{};
+    const Timestamp now = row.due_at ? SystemClock{}.now() : Timestamp{};
     add_to_batch(table, values, row, now);
   };
   try {
@@ -291,12 +296,12 @@ void LogReader::read_table_row() {
   if (const std::string warning = table_read_->order_warning();
       !warning.empty() && !std::exchange(has_warned_of_order_, true))
     warn(warning);
-  for (const std::string& name : table_read_->names()) position_.unread.erase(name);
+  for (const std::string& name : table_read_->table_names()) position_.unread_tables.erase(name);
   table_read_.reset();
   if (is_streaming_) (void)target_end_of_log();  // Up to there, the log may have these rows too.
   std::sort(table_read_fingerprints_.begin(), table_read_fingerprints_.end());
-  position_.reads_existing = position_.fills_gap = false;
-  position_.after.clear();
+  position_.reads_existing_rows = position_.fills_gap = false;
+  position_.table_read_cursor.clear();
   batch_.is_milestone = true;  // Save now: a second read would send newer rows before older logged ones.
 }
 
@@ -308,45 +313,46 @@ void LogReader::set_current_transaction(const std::string& transaction, Timestam
 
 bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::string_view flaw) {
   if (!should_emit_row(table, values)) return false;
-  if (++row_ordinal_ <= position_.rows && position_.transaction == transaction_) return false;  // Already read.
-  if (commit_time_ < position_.not_before || (flaw.empty() && !table.is_event(values))) return false;
-  position_.not_before = {};
-  position_.transaction = transaction_;
-  position_.committed = commit_time_;
-  position_.rows = row_ordinal_;
-  MappedRow row = table.row_of(values, commit_time_, position_.generation);
+  // Already read.
+  if (++row_ordinal_ <= position_.transaction_rows_read && position_.last_transaction == transaction_) return false;
+  if (commit_time_ < position_.seek_time || (flaw.empty() && !table.is_event(values))) return false;
+  position_.seek_time = {};
+  position_.last_transaction = transaction_;
+  position_.last_commit_time = commit_time_;
+  position_.transaction_rows_read = row_ordinal_;
+  MappedRow row = table.map_row(values, commit_time_, position_.key_generation);
   if (!table_read_ && std::binary_search(table_read_fingerprints_.begin(), table_read_fingerprints_.end(),
                                          row.ranked_fingerprint.fingerprint))
     return false;
   const std::string ordinal = std::to_string(row_ordinal_);
-  row.row.place.reserve(transaction_.size() + 1 + ordinal.size());
-  row.row.place.append(transaction_).append(1, ' ').append(ordinal);
-  if (!flaw.empty()) row.row.flaw = flaw;
+  row.log_event.place.reserve(transaction_.size() + 1 + ordinal.size());
+  row.log_event.place.append(transaction_).append(1, ' ').append(ordinal);
+  if (!flaw.empty()) row.log_event.flaw = flaw;
   check_zone(table, row, commit_time_);
   return add_to_batch(table, values, row, commit_time_);
 }
 
 void LogReader::add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
   LogEvent& deleted = batch_.deleted.emplace_back();
-  deleted.event.event_no = row.row.event.event_no;
-  deleted.reference = reference_to(options_.settings.name, DelayedRow{}, table, values, row);
+  deleted.event.event_no = row.log_event.event.event_no;
+  deleted.reference = reference_to(options_.settings.name, DelayedRowInfo{}, table, values, row);
   if (row.is_numbered_by_key) deleted.home = key_namespace_of(table);
 }
 
 /// Moves the row into the batch, and returns whether it is delayed.
 bool LogReader::add_to_batch(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written) {
-  position_.seen.add(row.ranked_fingerprint);
-  if (!position_.skip_floors.empty()) lower_floor(table, row, written);
+  position_.rows_read_summary.add(row.ranked_fingerprint);
+  if (!position_.skip_floors.empty()) lower_skip_floor(table, row, written);
   if (!table.name().empty() && !position_.first_row_by_table.contains(table.name()))
     record_first_row(table.name(), sample_of(table, values, row));
-  if (row.is_numbered_by_key) row.row.home = key_namespace_of(table);
-  std::optional<DelayedRow> delayed;
-  if (table.has_status() && row.due && *row.due > written + kMinScheduledDelay) delayed = {*row.due, written};
+  if (row.is_numbered_by_key) row.log_event.home = key_namespace_of(table);
+  std::optional<DelayedRowInfo> delayed;
+  if (table.has_status() && row.due_at && *row.due_at > written + kMinScheduledDelay) delayed = {*row.due_at, written};
   if (delayed || options_.settings.delete_after)
-    row.row.reference = reference_to(options_.settings.name, delayed, table, values, row);
+    row.log_event.reference = reference_to(options_.settings.name, delayed, table, values, row);
   if (delayed) delayed_event_indexes_.push_back(batch_.events.size());
-  batch_bytes_ += bytes_of(row.row);
-  batch_.events.push_back(std::move(row.row));
+  batch_bytes_ += bytes_of(row.log_event);
+  batch_.events.push_back(std::move(row.log_event));
   return delayed.has_value();
 }
 
@@ -354,7 +360,7 @@ const std::string& LogReader::key_namespace_of(const LogTable& table) {
   const std::uint64_t reset_hash = detail::fnv1a(position_.last_reset_transaction) + position_.table_oid;
   if (const std::uint64_t all = detail::fnv1a(table.name(), reset_hash); all != key_namespace_cache_.first) {
     const auto brief = [](const std::string& text) { return detail::hex_digits(detail::fnv1a(text)).substr(9); };
-    key_namespace_cache_ = {all, brief(options_.database + ' ' + tables_.qualified(table.name())) + '.' +
+    key_namespace_cache_ = {all, brief(options_.database + ' ' + tables_.qualified_name(table.name())) + '.' +
                                      brief(options_.settings.name + ' ' + std::to_string(reset_hash))};
   }
   return key_namespace_cache_.second;
@@ -362,75 +368,9 @@ const std::string& LogReader::key_namespace_of(const LogTable& table) {
 
 void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed) {
   if (has_warned_of_zone_ || !row.is_in_assumed_zone) return;
-  std::string warning = table.time_zone_warning(*row.created, committed);
+  std::string warning = table.time_zone_warning(*row.created_at, committed);
   has_warned_of_zone_ = !warning.empty();
   if (has_warned_of_zone_) warn(std::move(warning));
-}
-
-// An event that is read late is due as soon as it is stored, so its row is checked before the batch is returned.
-void LogReader::recheck_delayed_rows() {
-  if (delayed_event_indexes_.empty()) return;
-  std::vector<std::string> references;
-  for (const std::size_t at : delayed_event_indexes_) references.push_back(batch_.events[at].reference);
-  await_commits();
-  const std::vector<RowLookupResult> lookups = look_up_with_deletes(references);
-  std::vector<bool> is_unwanted(batch_.events.size());
-  for (std::size_t at = 0; at < lookups.size(); ++at) {
-    const std::optional<RowState>& state = lookups[at].state;
-    if (!state) continue;
-    LogEvent& row = batch_.events[delayed_event_indexes_[at]];
-    add_file_to_reference(row.reference, lookups[at].file);
-    // A row that is gone after its due time may be cancelled or merely cleaned up, so it is flagged, not dropped.
-    if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
-      row.flaw = LogRow::kGone;
-    else
-      is_unwanted[delayed_event_indexes_[at]] = !state->is_wanted;
-    row.event.next_retry_time = state->due;
-  }
-  std::vector<LogEvent> rows = std::exchange(batch_.events, {});
-  for (std::size_t at = 0; at < rows.size(); ++at)
-    if (!is_unwanted[at]) batch_.events.push_back(std::move(rows[at]));
-  delayed_event_indexes_.clear();
-}
-
-std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::string> references) {
-  std::vector<std::optional<RowState>> states;
-  for (const RowLookupResult& one : look_up_with_deletes(references)) states.push_back(one.state);
-  return states;
-}
-
-// A row also disappears with its partition, by TRUNCATE, or when the table is replaced. None of these means that the
-// application has cancelled the event, so the event is kept unless were_deleted() proves a DELETE.
-std::vector<RowLookupResult> LogReader::look_up_with_deletes(std::span<const std::string> references) {
-  if (!can_look_up()) return std::vector<RowLookupResult>(references.size());
-  std::vector<RowLookupResult> lookups = look_up_rows(tables_, references);
-  const auto hash_of = [](const RowLookupResult& one) {
-    return detail::fnv1a(one.table + ' ' + one.key, microseconds_of(one.recorded.written));
-  };
-  // A row that is now in another file of the same relation proves that the relation was rewritten, not truncated.
-  const auto relation_of = [](std::string_view file) { return detail::cut_word(file, '.'); };
-  for (const RowLookupResult& one : lookups)
-    if (one.file != one.recorded.file && relation_of(one.file) == relation_of(one.recorded.file))
-      position_.rewritten_relation_files[one.recorded.file] = one.file;
-  std::vector<std::size_t> places;
-  std::vector<RowLookupResult> missing;
-  for (std::size_t at = 0; at < lookups.size(); ++at)
-    if (const std::optional<RowState>& state = lookups[at].state; state && state->is_gone)
-      places.push_back(at), missing.push_back(lookups[at]);
-  if (missing.empty()) return lookups;
-  if (vanished_row_hashes_.size() > kMaxRememberedRowHashes) vanished_row_hashes_.clear();
-  const auto is_new = [&](const RowLookupResult& one) { return !vanished_row_hashes_.contains(hash_of(one)); };
-  const std::vector<bool> is_deleted = were_deleted(missing, std::ranges::any_of(missing, is_new));
-  std::size_t count = 0;
-  for (std::size_t at = 0; at < missing.size(); ++at) {
-    if (is_deleted[at]) lookups[places[at]].state = RowState{.is_wanted = false, .is_gone = true};
-    if (!is_deleted[at] && vanished_row_hashes_.insert(hash_of(missing[at])).second) ++count;
-  }
-  if (count != 0)
-    warn(tables_.label() + " has lost the rows of " + counted(count, "delayed event") +
-         " without a DELETE that the source can see, as with a dropped partition; the events stay due, and "
-         "`waybill cancel` takes one back");
-  return lookups;
 }
 
 void LogReader::erase(std::span<const std::string> references) {
@@ -439,14 +379,14 @@ void LogReader::erase(std::span<const std::string> references) {
 }
 
 void LogReader::start_new_key_generation(Timestamp time) {
-  if (time < position_.not_before) return;
-  position_.generation = "@" + std::to_string(time.time_since_epoch() / std::chrono::milliseconds{1});
+  if (time < position_.seek_time) return;
+  position_.key_generation = "@" + std::to_string(time.time_since_epoch() / std::chrono::milliseconds{1});
 }
 
 // Without a summary the whole table may be read again. Its rows then keep their numbers, so that the store drops them.
 void LogReader::handle_lost_commits() {
-  if (!position_.seen.empty()) start_new_key_generation(SystemClock{}.now());
-  position_.transaction.clear();
+  if (!position_.rows_read_summary.empty()) start_new_key_generation(SystemClock{}.now());
+  position_.last_transaction.clear();
 }
 
 void LogReader::handle_truncation(const std::string& name, Timestamp time) {
@@ -455,7 +395,7 @@ void LogReader::handle_truncation(const std::string& name, Timestamp time) {
   table_read_fingerprints_.clear();
   if (const auto floor = position_.skip_floors.find(name); floor != position_.skip_floors.end()) floor->second = 0;
   position_.tables_without_floor.erase(name);
-  if (tables_.pattern().empty()) position_.seen = {};
+  if (tables_.pattern().empty()) position_.rows_read_summary = {};
 }
 
 void LogReader::report_loss(std::string reason) {
@@ -472,8 +412,9 @@ void LogReader::refuse_other_server(const std::string& why) const {
 
 void LogReader::throw_log_in_use() {
   const LogPosition holder = position_record_.read().value_or(LogPosition{});
-  throw LogInUse(kAnotherReader + (" with slot=" + options_.slot) + (holder.reader.empty() ? "" : ": " + holder.reader),
-                 {holder.reader, holder.store, holder.store_file});
+  throw LogInUse(kAnotherReader + (" with slot=" + options_.slot) +
+                     (holder.reader_run_id.empty() ? "" : ": " + holder.reader_run_id),
+                 {holder.reader_run_id, holder.store_origin, holder.store_file});
 }
 
 // Any answer on the connection proves that it still holds the lock. Behind a pooler, or with several primaries, there
@@ -482,7 +423,7 @@ void LogReader::renew() {
   if (!position_record_.is_in_database()) (void)connection_->is_read_only();
   std::optional<LogPosition> now = position_record_.read();
   if (!now) return;
-  if (now->reader != feed_.reader) throw_log_in_use();
+  if (now->reader_run_id != feed_.reader) throw_log_in_use();
   recorded_position_ = std::move(now);
   can_write_position_record_ = true;
 }

@@ -32,19 +32,20 @@ inline constexpr std::chrono::seconds kLockIdleLimit{60};
 class LogReader : public ILogReader {
  public:
   /// The SQL and the behaviour that differ between the servers.
-  struct Server {
-    LogTable::Server table;
-    PositionRecord::Sql record;
+  struct ServerTraits {
+    LogTable::ServerTraits table;
+    PositionRecord::SqlTexts record_sql;
   };
 
-  LogReader(std::shared_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper, Server server);
+  LogReader(std::shared_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper,
+            ServerTraits server);
   LogReader(const LogReader&) = delete;
   LogReader& operator=(const LogReader&) = delete;
 
   void introduce(const LogFeed& feed) final { feed_ = feed; }
   /// Chooses the position, applies --seek and the options about tables to it, and has the subclass find it in the log.
   /// If the tables' present rows are to be skipped, it sets their floors. Those are read twice, before and after the
-  /// place in the log is chosen; LogPosition::initial_floors says why.
+  /// place in the log is chosen; LogPosition::initial_skip_floors says why.
   void start(const std::string& position) final;
   LogBatch read(Duration wait, std::size_t most_bytes) final;
   LogBatch read_events(Duration wait, std::size_t most_bytes) final;
@@ -53,16 +54,17 @@ class LogReader : public ILogReader {
   std::string sign_off(const std::string& position, const std::string& delivered) final;
   std::vector<std::optional<RowState>> look_up(std::span<const std::string> references) final;
   void erase(std::span<const std::string> references) final;
-  [[nodiscard]] bool was_replaced() const final { return was_replaced_; }
+  [[nodiscard]] bool was_replaced() const final { return was_position_replaced_; }
   void renew() override;
 
  protected:
-  /// Finds position_ in this server's log, calls register_reader(), and then read_table() if the position requires it.
+  /// Finds position_ in this server's log, calls register_reader(), and then begin_table_read() if the position
+  /// requires it.
   virtual void locate_start_position() = 0;
   /// Begins to read the log at position_.
   virtual void open_stream() = 0;
   /// Handles the next message of the log. Returns false if none has come within `wait`.
-  virtual bool advance(Duration wait) = 0;
+  virtual bool process_next_message(Duration wait) = 0;
   [[nodiscard]] virtual bool is_in_transaction() const = 0;
   /// Writes the stream's current place into position_, and returns whether the stream has caught up.
   virtual bool update_position() = 0;
@@ -78,14 +80,14 @@ class LogReader : public ILogReader {
   /// Compares the stream's place with the end from query_end_of_log(), without a query. It leaves LogLag::age unset.
   [[nodiscard]] virtual LogLag lag() const = 0;
   /// Returns the time of the last commit that the stream has brought, or the epoch if there was none.
-  [[nodiscard]] virtual Timestamp last_commit() const = 0;
+  [[nodiscard]] virtual Timestamp last_commit_time() const = 0;
   /// Lets the server discard its log before this position.
-  virtual void release(const LogPosition& /*safe*/) {}
+  virtual void release_log_before(const LogPosition& /*safe*/) {}
   /// Makes the current end of the log the place at which update_position() reports that the stream has caught up.
   /// Returns false if a reader that is stopping should not read on to there.
   virtual bool target_end_of_log() = 0;
   /// Returns when the rows of the transactions that were read can be seen in the table.
-  virtual void await_commits() {}
+  virtual void await_commits_visible() {}
   /// Returns false while the tables lack rows that were already read, as on a replica that is behind the position.
   [[nodiscard]] virtual bool can_look_up() const { return true; }
   /// Returns whether locate_start_position() has found a gap that the stream has yet to reach.
@@ -101,15 +103,15 @@ class LogReader : public ILogReader {
   /// Returns whether a server with another history holds this source's database nevertheless: it has the source's
   /// record, or the operator has said so with --adopt.
   [[nodiscard]] bool is_same_database() const;
-  /// Returns whether the position asks for read_table().
+  /// Returns whether the position asks for begin_table_read().
   [[nodiscard]] bool needs_table_read();
   [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }
   /// Begins to read the tables. The log is not read until that is done, unless its stream is already open.
-  void read_table(TableRead::Snapshot snapshot, std::string gap_condition = {});
+  void begin_table_read(TableRead::Snapshot snapshot, std::string gap_condition = {});
   /// Names the transaction to which the following rows belong. It may be called repeatedly for one transaction.
   void set_current_transaction(const std::string& transaction, Timestamp committed);
-  /// Takes an inserted row, whose values are in the order given to LogTable::bind(). A row with a `flaw` is passed on
-  /// with that reason, and gives no event. Returns whether the row is a delayed event.
+  /// Takes an inserted row, whose values are in the order given to LogTable::bind_columns(). A row with a `flaw` is
+  /// passed on with that reason, and gives no event. Returns whether the row is a delayed event.
   bool add_row(LogTable& table, std::span<const Value> values, std::string_view flaw = {});
   /// Takes a row that was deleted before it was due.
   void add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row);
@@ -129,9 +131,9 @@ class LogReader : public ILogReader {
   /// which that error suggests for --seek.
   void recover_from_gap(std::string reason, const std::string& onward = "end");
   /// Throws unless each table's floor separates the missed rows from the skipped ones. `gap` begins the message.
-  void require_floors(const std::string& gap, const std::string& onward = "end");
+  void require_skip_floors(const std::string& gap, const std::string& onward = "end");
   /// Sets the table's floor above all rows that it has now; see LogPosition::skip_floors.
-  void record_floor(const std::string& name);
+  void record_skip_floor(const std::string& name);
 
   // The next methods manage the tables of a pattern. log_members.cpp explains "unverified" and "suspended".
 
@@ -173,8 +175,8 @@ class LogReader : public ILogReader {
   void require_no_earlier_slot();
   void adapt_to_changed_table();
   void adapt_to_changed_pattern(const std::string& former);
-  [[nodiscard]] std::uint64_t current_floor_of(const std::string& name);
-  void lower_floor(const LogTable& table, const MappedRow& row, Timestamp written);
+  [[nodiscard]] std::uint64_t current_skip_floor_of(const std::string& name);
+  void lower_skip_floor(const LogTable& table, const MappedRow& row, Timestamp written);
   void apply_table_options();
   void verify_unseen_tables();
   [[nodiscard]] SuspensionReason find_suspension_reason(const std::string& name,
@@ -182,7 +184,7 @@ class LogReader : public ILogReader {
   [[nodiscard]] bool should_emit_row(LogTable& table, std::span<const Value> values);
   void report_suspension(const std::string& name);
   void record_first_row(const std::string& name, const RowSample& row);
-  [[nodiscard]] bool was_row_moved_from_member(const RowSample& sample, const std::string& name);
+  [[nodiscard]] bool was_moved_from_followed_table(const RowSample& sample, const std::string& name);
   [[nodiscard]] std::optional<RowSample> first_row_of(const std::string& name);
   void review_tables(bool is_behind);
   [[nodiscard]] std::vector<RowLookupResult> look_up_with_deletes(std::span<const std::string> references);
@@ -222,7 +224,7 @@ class LogReader : public ILogReader {
   bool has_unchecked_rows_{false};          ///< Rows were read since the last check_server().
   bool is_streaming_{false};
   bool is_table_read_next_{false};
-  bool was_replaced_{false};
+  bool was_position_replaced_{false};
   bool has_warned_of_zone_{false};
   bool has_warned_of_order_{false};
 };

@@ -24,14 +24,16 @@ void keep_entries_of_tables(std::map<std::string, Fact>& facts, LogTables& table
 // A slot's default name contains the table or the pattern. Without this check, changing either in the URL would
 // silently start a new source, and leave the old slot behind.
 void LogReader::require_no_earlier_slot() {
-  if (options_.given.given("slot")) return;
+  if (options_.url_options.given("slot")) return;
   const std::vector<std::string> names = tables_.names();
-  for (const auto& [slot, other] : position_record_.others()) {
-    if (!slot.starts_with("waybill_") || other.store != feed_.store || other.table.empty()) continue;
-    const auto is_covered = [&, &label = other.table](const std::string& name) { return tables_.covers(label, name); };
+  for (const auto& [slot, other] : position_record_.read_other_sources()) {
+    if (!slot.starts_with("waybill_") || other.store_origin != feed_.store || other.table_or_pattern.empty()) continue;
+    const auto is_covered = [&, &label = other.table_or_pattern](const std::string& name) {
+      return tables_.label_covers(label, name);
+    };
     const bool overlaps = std::any_of(names.begin(), names.end(), is_covered);
-    if (!overlaps && tables_.exists(other.table)) continue;
-    const std::string seen = "the table " + other.table + (overlaps ? " is" : ", which is gone, was") +
+    if (!overlaps && tables_.exists(other.table_or_pattern)) continue;
+    const std::string seen = "the table " + other.table_or_pattern + (overlaps ? " is" : ", which is gone, was") +
                              " followed with slot=" + slot + ". Put that into the URL to go on from there";
     // Two relays with stores in memory may be unrelated, so a record of a table that is gone gives only a warning.
     if (overlaps || !feed_.store.empty())
@@ -44,99 +46,100 @@ void LogReader::require_no_earlier_slot() {
 // been renamed, and the position keeps the former name, under which the log has its rows.
 void LogReader::adapt_to_changed_table() {
   tables_.set_former_single_table(position_.former_single_table);
-  const std::string former = position_.table;
-  if (former == tables_.label()) return;
+  const std::string former = position_.table_or_pattern;
+  if (former == tables_.name_or_pattern()) return;
   if (!former.empty() && tables_.pattern().empty() && !tables_.exists(former)) return;
-  if (!former.empty() && !position_.at.empty()) adapt_to_changed_pattern(former);
-  position_.table = tables_.label();
+  if (!former.empty() && !position_.log_coordinate.empty()) adapt_to_changed_pattern(former);
+  position_.table_or_pattern = tables_.name_or_pattern();
   position_.table_oid = 0;
 }
 
 // The tables that were followed before continue where they were. The added ones begin as at a first start.
 void LogReader::adapt_to_changed_pattern(const std::string& former) {
   if (former.find_first_of("*?") == std::string::npos)
-    tables_.set_former_single_table(position_.former_single_table = tables_.qualified(former));
+    tables_.set_former_single_table(position_.former_single_table = tables_.qualified_name(former));
   std::set<std::string> kept;
   std::set<std::string> added;
   for (const std::string& name : tables_.matching_table_names())
-    (tables_.covers(former, name) ? kept : added).insert(name);
-  keep_entries_of_tables(position_.shapes, tables_, kept);
+    (tables_.label_covers(former, name) ? kept : added).insert(name);
+  keep_entries_of_tables(position_.table_shapes, tables_, kept);
   keep_entries_of_tables(position_.skip_floors, tables_, kept);
-  keep_entries_of_tables(position_.skip_floor_micros, tables_, kept);
-  keep_entries_of_tables(position_.initial_floors, tables_, kept);
-  keep_entries_of_tables(position_.members, tables_, kept);
+  keep_entries_of_tables(position_.skip_floor_set_at_micros, tables_, kept);
+  keep_entries_of_tables(position_.initial_skip_floors, tables_, kept);
+  keep_entries_of_tables(position_.followed_tables, tables_, kept);
   for (const std::string& name : std::exchange(position_.tables_without_floor, {}))
     position_.tables_without_floor.insert(tables_.current_name_of(name));
-  std::erase_if(added, [&](const std::string& name) { return position_.suspended.contains(name); });
+  std::erase_if(added, [&](const std::string& name) { return position_.suspended_tables.contains(name); });
   if (!tables_.pattern().empty())
-    for (const std::string& name : added) position_.unverified[name] = kNeedsNoVerification;
-  keep_entries_of_tables(position_.deferred, tables_, kept);
-  keep_entries_of_tables(position_.resumed, tables_, kept);
-  position_.rows = 0;  // The followed tables have changed, so the count of a transaction's rows no longer holds.
-  position_.after.clear();
+    for (const std::string& name : added) position_.unverified_tables[name] = kNeedsNoVerification;
+  keep_entries_of_tables(position_.deferred_table_lsns, tables_, kept);
+  keep_entries_of_tables(position_.resumed_table_lsns, tables_, kept);
+  // The followed tables have changed, so the count of a transaction's rows no longer holds.
+  position_.transaction_rows_read = 0;
+  position_.table_read_cursor.clear();
   // If no table is kept, the new ones may be the former tables under new names, whose rows were already sent.
   if (kept.empty())
-    return warn("the position is that of " + former + ", so the rows that are in " + tables_.label() +
+    return warn("the position is that of " + former + ", so the rows that are in " + tables_.name_or_pattern() +
                 " are not read; `waybill consume URL --store STORE --seek table` has the source do that");
-  if (options_.reads_existing) return position_.unread.merge(added);
+  if (options_.reads_existing_rows) return position_.unread_tables.merge(added);
   if (position_.skip_floors.empty()) added.merge(kept);
-  for (const std::string& name : added) record_floor(name);
+  for (const std::string& name : added) record_skip_floor(name);
 }
 
 // Returns a floor above all rows that the table has now. It is 0 for an empty table, and kUnknownFloor if the key can't
 // tell or the table may not be read.
-std::uint64_t LogReader::current_floor_of(const std::string& name) {
+std::uint64_t LogReader::current_skip_floor_of(const std::string& name) {
   return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_order_value()); })
       .value_or(kUnknownFloor);
 }
 
-void LogReader::record_floor(const std::string& name) {
+void LogReader::record_skip_floor(const std::string& name) {
   position_.skip_floors[name] = kUnknownFloor;  // It stays so if the table does not fit the mapping.
-  position_.skip_floors[name] = position_.initial_floors[name] = current_floor_of(name);
-  position_.skip_floor_micros[name] = microseconds_of(server_now());
+  position_.skip_floors[name] = position_.initial_skip_floors[name] = current_skip_floor_of(name);
+  position_.skip_floor_set_at_micros[name] = microseconds_of(server_now());
   position_.tables_without_floor.erase(name);
 }
 
 // Each row that is read lowers the floor to itself, since the source may have begun at an earlier place in the log. But
 // a row that was written after the floor was set may sort among the skipped rows, as with ids from two generators. No
 // floor separates the two kinds then, and the table is added to tables_without_floor.
-void LogReader::lower_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
+void LogReader::lower_skip_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
   const auto floor = position_.skip_floors.find(table.name());
   if (floor == position_.skip_floors.end() || row.order_value >= floor->second) return;
   floor->second = row.order_value;
-  const auto time = position_.skip_floor_micros.find(table.name());
-  if (time == position_.skip_floor_micros.end()) return;
+  const auto time = position_.skip_floor_set_at_micros.find(table.name());
+  if (time == position_.skip_floor_set_at_micros.end()) return;
   const Timestamp set_at = std::chrono::floor<std::chrono::seconds>(time_of(time->second));  // As MariaDB logs it.
   // A floor that is a time begins at the first row, which a slower transaction may precede by a little.
   const bool is_among_skipped = table.is_ordered_by_key()
-                                    ? row.order_value < position_.initial_floors[table.name()]
-                                    : row.created && *row.created < set_at - std::chrono::minutes{1};
+                                    ? row.order_value < position_.initial_skip_floors[table.name()]
+                                    : row.created_at && *row.created_at < set_at - std::chrono::minutes{1};
   if (written >= set_at && is_among_skipped) position_.tables_without_floor.insert(table.name());
 }
 
 bool LogReader::needs_table_read() {
-  if (position_.reads_existing || position_.unread.empty()) return position_.reads_existing;
+  if (position_.reads_existing_rows || position_.unread_tables.empty()) return position_.reads_existing_rows;
   const std::vector<std::string> names = tables_.names();
   return std::any_of(names.begin(), names.end(),
-                     [&](const std::string& one) { return position_.unread.contains(one); });
+                     [&](const std::string& one) { return position_.unread_tables.contains(one); });
 }
 
 // Throws unless the missed rows of a gap can be told from the skipped ones in each table. That fails if the floor is
 // unknown or does not separate them. It also fails if the table's next key is below its floor, because the keys may
 // then have started again during the gap. An empty table has no skipped rows left, so its floor becomes 0.
-void LogReader::require_floors(const std::string& gap, const std::string& onward) {
+void LogReader::require_skip_floors(const std::string& gap, const std::string& onward) {
   // A position of version 0.2 has no floors. The first row that was read serves as the floor there.
-  const bool has_start =
-      !position_.skip_floors.empty() || (!position_.seen.empty() && tables_.any_table().has_rising_ranks());
-  if (!options_.reads_existing && !has_start) throw_unfillable_gap(gap, tables_.label(), onward);
+  const bool has_start = !position_.skip_floors.empty() ||
+                         (!position_.rows_read_summary.empty() && tables_.any_table().has_rising_ranks());
+  if (!options_.reads_existing_rows && !has_start) throw_unfillable_gap(gap, tables_.name_or_pattern(), onward);
   for (const std::string& name : tables_.names()) {
     const auto floor = position_.skip_floors.find(name);
     if (floor == position_.skip_floors.end() || floor->second == 0) continue;
-    const std::uint64_t next = current_floor_of(name);
+    const std::uint64_t next = current_skip_floor_of(name);
     if (next == 0)
       floor->second = 0;
     else if (floor->second == kUnknownFloor || next < floor->second || position_.tables_without_floor.contains(name))
-      throw_unfillable_gap(gap, tables_.qualified(name), onward);
+      throw_unfillable_gap(gap, tables_.qualified_name(name), onward);
   }
 }
 
@@ -149,18 +152,18 @@ void LogReader::recover_from_gap(std::string reason, const std::string& onward) 
   verify_unseen_tables();
   // On PostgreSQL, a horizon of transaction ids tells which rows the log has already brought, so no floor is needed.
   const bool is_exact = position_.transaction_id_horizon != 0;
-  if (!is_exact) require_floors(reason, onward);
+  if (!is_exact) require_skip_floors(reason, onward);
   const auto has_history = [](const auto& floor) { return floor.second != 0; };
   const bool leaves_history =
       !is_exact && std::any_of(position_.skip_floors.begin(), position_.skip_floors.end(), has_history);
-  position_.reads_existing = position_.fills_gap = true;
+  position_.reads_existing_rows = position_.fills_gap = true;
   position_.last_bulk_removal = server_now();
   reason += "; the rows that are still in the table are read";
   if (leaves_history) reason += ", but not those that it had when the position was set";
   report_loss(std::move(reason));
-  position_.after.clear();
-  position_.transaction.clear();
-  position_.renamed.clear();
+  position_.table_read_cursor.clear();
+  position_.last_transaction.clear();
+  position_.former_table_names.clear();
   table_read_fingerprints_.clear();
   is_streaming_ = false;
 }

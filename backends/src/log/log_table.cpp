@@ -3,8 +3,8 @@
 // one row.
 //
 // A row in the log has the columns that the table had when it was written. Those are the "bound" columns, columns_,
-// which bind() sets, while facts_ describes the table as it is now. The tables that match a pattern are its shards;
-// name_ is empty if only one table is followed.
+// which bind_columns() sets, while facts_ describes the table as it is now. The tables that match a pattern are its
+// shards; name_ is empty if only one table is followed.
 
 #include "log/log_table.hpp"
 
@@ -31,29 +31,30 @@ bool holds_numbers_or_times(const Column& column) {
 
 }  // namespace
 
-LogTable::LogTable(backends::Statements& statements, const TableModel& model, Server server, const Shard& shard)
-    : statements_(statements), server_(server), name_(shard.name), database_(shard.database), model_(model) {
+LogTable::LogTable(backends::Statements& statements, const TableModel& model, ServerTraits server, const Shard& shard)
+    : statements_(statements), server_traits_(server), name_(shard.name), database_(shard.database), model_(model) {
   const backends::Driver& driver = statements_.driver();
   if (!name_.empty()) model_.table = shard.table;
   std::tie(model_, facts_) = backends::resolve_model_and_table(statements_, TableModel(model_));
-  key_ = backends::key_of(facts_, model_);
+  key_columns_ = backends::key_of(facts_, model_);
   // The job queue, and an outbox for which no layout or zone is given, have the zone of Waybill's own tables.
   const bool is_ours =
       backends::is_message_table(model) ||
       (model.table == "biz_outbox_event" && model.layout.empty() && model.time_zone.empty() && !driver.writers_zone);
   zone_ = backends::configured_zone(driver, is_ours ? *known_table("biz_message_event") : model_);
   assumes_zone_ = is_ours ? !driver.event_tables_zone : model.time_zone.empty() && !driver.writers_zone;
-  std::shared_ptr<const backends::ColumnTimes> times = driver.dialect->times_of(statements_, model_, facts_);
-  condition_ = model_.filter.empty() ? "" : driver.dialect->normalized_filter_sql(facts_, model_.filter);
+  std::shared_ptr<const backends::TimeColumnSql> times =
+      driver.dialect->make_time_column_sql(statements_, model_, facts_);
+  event_condition_ = model_.filter.empty() ? "" : driver.dialect->normalized_filter_sql(facts_, model_.filter);
   has_status_ = !backends::RowCopies::are_needed_for(model_);
   if (has_status_) {
-    // condition_ selects the rows that are events: unfinished or without a status, not deleted, and within the filter.
-    // AdoptedTable supplies that SQL (adopted_sql.cpp). The status "failed" is taken out of the mapping first, so a row
-    // that another sender has given up is not sent, unless that status also means "retry".
+    // event_condition_ selects the rows that are events: unfinished or without a status, not deleted, and within the
+    // filter. AdoptedTable supplies that SQL (adopted_sql.cpp). The status "failed" is taken out of the mapping first,
+    // so a row that another sender has given up is not sent, unless that status also means "retry".
     TableModel alive = model_;
     alive.status.failed.clear();
-    condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)
-                     .render("({live}{or_unset}) AND {not_deleted} AND {filter}");
+    event_condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)
+                           .render("({live}{or_unset}) AND {not_deleted} AND {filter}");
   }
   // Waybill's tables have microseconds. A plain DATETIME shows that the application made this one, whose times then
   // come from NOW(), in the server's zone.
@@ -74,15 +75,16 @@ std::string LogTable::quoted_name() const {
 // tables of a pattern may each count their keys separately, so they are ranked by create_time if they have one.
 std::string LogTable::rank_column() const {
   if (!model_.order.empty()) return model_.order;
-  const bool has_rising_key = key_.size() == 1 && holds_numbers_or_times(*facts_.column(key_[0])) && name_.empty();
-  return has_rising_key || !has_create_time() ? key_.back() : model_.columns.at("create_time");
+  const bool has_rising_key =
+      key_columns_.size() == 1 && holds_numbers_or_times(*facts_.column(key_columns_[0])) && name_.empty();
+  return has_rising_key || !has_create_time() ? key_columns_.back() : model_.columns.at("create_time");
 }
 
 bool LogTable::has_rising_ranks() const { return holds_numbers_or_times(*facts_.column(rank_column())); }
 
 bool LogTable::is_ordered_by_key() const {
-  return key_.size() == 1 && backends::holds_integers(*facts_.column(key_[0])) &&
-         (model_.order.empty() || model_.order == key_[0]);
+  return key_columns_.size() == 1 && backends::holds_integers(*facts_.column(key_columns_[0])) &&
+         (model_.order.empty() || model_.order == key_columns_[0]);
 }
 
 // Returns the highest key plus one, or 0 for an empty table. If the key does not give the order, the query only tests
@@ -90,7 +92,7 @@ bool LogTable::is_ordered_by_key() const {
 // scan.
 std::uint64_t LogTable::next_order_value() const {
   const backends::Driver& driver = statements_.driver();
-  const std::string key = "t." + driver.dialect->quoted(key_[0]);
+  const std::string key = "t." + driver.dialect->quoted(key_columns_[0]);
   const std::string from = " FROM " + quoted_name() + " AS t";
   const std::string sql =
       is_ordered_by_key() ? driver.dialect->text_of(key) + from + " ORDER BY " + key + " DESC" : "'some'" + from;
@@ -102,16 +104,16 @@ std::uint64_t LogTable::next_order_value() const {
 // Returns the order in which the table's rows are read: by the mapping's `order`, or else by a key that is a number or
 // a time. Failing both, create_time and the server's own order of writing approximate it, with a warning. The key
 // always comes last, to make the order unique.
-LogTable::Order LogTable::order() const {
+LogTable::SortOrder LogTable::order() const {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   const auto term = [&](const std::string& name) {
     return SortTerm{"t." + dialect.quoted(name), *facts_.column(name)};
   };
-  Order order;
+  SortOrder order;
   if (!model_.order.empty()) {
     order.terms = {term(model_.order)};
-  } else if (!holds_numbers_or_times(*facts_.column(key_.back()))) {
-    if (server_.order_of_writing != nullptr) order = server_.order_of_writing(*this);
+  } else if (!holds_numbers_or_times(*facts_.column(key_columns_.back()))) {
+    if (server_traits_.order_of_writing != nullptr) order = server_traits_.order_of_writing(*this);
     const std::string by = has_create_time()      ? "by create_time"
                            : !order.terms.empty() ? "as their transactions began to write"
                                                   : "by their key";
@@ -120,32 +122,33 @@ LogTable::Order LogTable::order() const {
         ", which may not be the order of their commits; if a column has that order, name it with `order`";
     if (has_create_time()) order.terms.insert(order.terms.begin(), term(model_.columns.at("create_time")));
   }
-  for (const std::string& name : key_) order.terms.push_back(term(name));
+  for (const std::string& name : key_columns_) order.terms.push_back(term(name));
   for (const auto& [value, column] : order.terms) {
     // The text of such a value is rounded, or does not compare as the value sorts.
     for (const char* inexact : {"float", "double", "real", "enum", "set", "bit", "json"})
       if (column.type.starts_with(inexact)) return {order.terms, "", order.order_warning};
-    order.signature += value + column.type + column.collation;
+    order.terms_hash += value + column.type + column.collation;
   }
-  order.signature = detail::hex_digits(detail::fnv1a(order.signature));
+  order.terms_hash = detail::hex_digits(detail::fnv1a(order.terms_hash));
   return order;
 }
 
 std::string LogTable::as_parameter(const Column& column, const std::string& value) const {
-  return server_.holds_bytes(column) ? statements_.driver().dialect->bytes_parameter(value) : value;
+  return server_traits_.holds_bytes(column) ? statements_.driver().dialect->bytes_parameter(value) : value;
 }
 
 std::vector<std::string> LogTable::condition_columns() const {
   std::vector<std::string> names;
   for (const Column& column : facts_.columns)
-    if (!condition_.empty() && backends::sql_mentions_name(condition_, column.name)) names.push_back(column.name);
+    if (!event_condition_.empty() && backends::sql_mentions_name(event_condition_, column.name))
+      names.push_back(column.name);
   return names;
 }
 
 bool LogTable::uses_column(const std::string& column) const {
   const auto has_it = [&](const auto& one) { return one.second == column && is_content_field(one.first); };
-  return std::any_of(model_.columns.begin(), model_.columns.end(), has_it) || backends::is_among(key_, column) ||
-         backends::is_among(condition_columns(), column);
+  return std::any_of(model_.columns.begin(), model_.columns.end(), has_it) ||
+         backends::is_among(key_columns_, column) || backends::is_among(condition_columns(), column);
 }
 
 // Returns the index of a current column among the bound ones. If its name is not among them, and the bound column at
@@ -163,7 +166,8 @@ std::size_t LogTable::resolve_column_index(const std::string& name) {
 }
 
 std::size_t LogTable::field_named(std::string_view name) {
-  const auto known = std::find_if(fields_.begin(), fields_.end(), [&](const Field& one) { return one.name == name; });
+  const auto known =
+      std::find_if(fields_.begin(), fields_.end(), [&](const FieldMapping& one) { return one.name == name; });
   if (known != fields_.end()) return static_cast<std::size_t>(known - fields_.begin());
   fields_.push_back({.name = std::string(name), .is_required_field = backends::is_required_field(name)});
   return fields_.size() - 1;
@@ -177,62 +181,63 @@ void LogTable::resolve_fields() {
     const std::string name = listed.substr(listed.starts_with(json_container_key) ? json_container_key.size() : 0);
     if (!is_content_field(name)) continue;
     const auto path = model_.paths.find(name);
-    Field& field = fields_[field_named(name)];
+    FieldMapping& field = fields_[field_named(name)];
     field.column = resolve_column_index(column);
-    field.paths = detail::parse_json_paths(path == model_.paths.end() ? "" : path->second);
+    field.json_paths = detail::parse_json_paths(path == model_.paths.end() ? "" : path->second);
   }
   for (const auto& [name, constant] : model_.constants) {
-    std::vector<Field::TemplatePiece> parts;
+    std::vector<FieldMapping::TemplatePiece> parts;
     for (std::string_view rest = constant; parts.empty() || !rest.empty();) {
-      Field::TemplatePiece& part = parts.emplace_back(Field::TemplatePiece{std::string(detail::cut_word(rest, '{'))});
+      FieldMapping::TemplatePiece& part =
+          parts.emplace_back(FieldMapping::TemplatePiece{std::string(detail::cut_word(rest, '{'))});
       if (!rest.empty()) part.field = field_named(detail::cut_word(rest, '}'));
     }
-    Field& field = fields_[field_named(name)];
+    FieldMapping& field = fields_[field_named(name)];
     field.constant = constant;
-    field.parts = std::move(parts);
+    field.template_pieces = std::move(parts);
   }
   header_field_indexes_.clear();
   for (const std::string& name : backends::header_fields(model_)) header_field_indexes_.push_back(field_named(name));
 }
 
-void LogTable::bind(std::vector<Column> columns) {
+void LogTable::bind_columns(std::vector<Column> columns) {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   columns_ = std::move(columns);
   is_column_needed_.assign(columns_.size(), false);
   is_column_binary_.clear();
-  for (const Column& column : columns_) is_column_binary_.push_back(server_.holds_bytes(column));
+  for (const Column& column : columns_) is_column_binary_.push_back(server_traits_.holds_bytes(column));
   resolve_fields();
   const std::size_t number = fields_[field_named("event_no")].column.value_or(kNoColumn);
   has_integer_event_no_ = number != kNoColumn && backends::holds_integers(columns_[number]);
   key_column_indexes_.clear();
-  for (const std::string& name : key_) key_column_indexes_.push_back(resolve_column_index(name));
+  for (const std::string& name : key_columns_) key_column_indexes_.push_back(resolve_column_index(name));
   rank_column_index_ = resolve_column_index(rank_column());
   order_column_index_ = is_ordered_by_key()  ? key_column_indexes_[0]
                         : has_rising_ranks() ? rank_column_index_
                                              : kNoColumn;
 
-  // The query evaluates condition_ on a made-up row `t`, whose columns are parameters; see is_event().
+  // The query evaluates event_condition_ on a made-up row `t`, whose columns are parameters; see is_event().
   std::string row = "1 AS waybill_one";
   filter_column_indexes_.clear();
   for (const std::string& name : condition_columns()) {
     filter_column_indexes_.push_back(resolve_column_index(name));
-    row += ", " + server_.typed_parameter_sql(*facts_.column(name)) + " AS " + dialect.quoted(name);
+    row += ", " + server_traits_.typed_parameter_sql(*facts_.column(name)) + " AS " + dialect.quoted(name);
   }
   filter_results_.clear();
-  condition_query_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + condition_;
+  condition_query_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + event_condition_;
 }
 
-std::string LogTable::select(std::span<const SortTerm> more) {
+std::string LogTable::prepare_select_sql(std::span<const SortTerm> more) {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   std::vector<std::string> values;
   const auto add = [&](std::string value, const Column& column) {
     if (column.type.starts_with("bit(")) value += " + 0";  // The log has such a column as a number too.
-    values.push_back(server_.holds_bytes(column) ? value : dialect.text_of(value));
+    values.push_back(server_traits_.holds_bytes(column) ? value : dialect.text_of(value));
   };
-  bind(facts_.columns);
+  bind_columns(facts_.columns);
   for (const Column& column : facts_.columns)
-    add(needs_column(values.size()) ? dialect.in_row(column) : "NULL", column);
-  for (const SortTerm& term : more) add(term.value, term.column);
+    add(needs_column(values.size()) ? dialect.column_value_sql(column) : "NULL", column);
+  for (const SortTerm& term : more) add(term.expression, term.column);
   return "SELECT /* report */ " + backends::list_of(values) + " FROM " + quoted_name() + " AS t";
 }
 
@@ -244,7 +249,7 @@ bool LogTable::may_be_delayed(std::span<const Value> values) {
 // The filter is SQL, so only the server can evaluate it. It reads few columns with few distinct values, such as a
 // status or a tenant, so the results are cached and the server is seldom asked.
 bool LogTable::is_event(std::span<const Value> values) {
-  if (condition_.empty()) return true;
+  if (event_condition_.empty()) return true;
   std::string key;
   for (const std::size_t place : filter_column_indexes_) {
     const Value value = place == kNoColumn ? Value{} : values[place];
@@ -265,7 +270,7 @@ bool LogTable::is_event(std::span<const Value> values) {
   return holds;
 }
 
-std::string LogTable::key_as_words(std::span<const Value> values) const {
+std::string LogTable::encoded_key(std::span<const Value> values) const {
   std::vector<std::string> words;
   for (const std::size_t place : key_column_indexes_)
     words.push_back(encode_word(place == kNoColumn ? Value{} : values[place]));
@@ -278,8 +283,8 @@ std::string LogTable::time_zone_warning(Timestamp created, std::optional<Timesta
   constexpr Duration kLeastOffset = std::chrono::minutes{14};
   const Duration shift = created - (committed ? *committed : SystemClock{}.now());
   if (committed ? std::chrono::abs(shift) < kLeastOffset : shift < kLeastOffset) return {};
-  const Duration assumed = zone_ ? zone_->offset_at(created) : server_offset();
-  const Duration other = assumed == Duration{0} ? server_offset() : Duration{0};
+  const Duration assumed = zone_ ? zone_->offset_at(created) : server_utc_offset();
+  const Duration other = assumed == Duration{0} ? server_utc_offset() : Duration{0};
   const Duration rest = shift - (other - assumed);
   if (other == assumed || rest > std::chrono::minutes{1} || (committed && rest < -std::chrono::minutes{1})) return {};
   return "the times of table " + facts_.name + " seem to be written in the zone " + backends::format_offset(other) +
@@ -287,8 +292,8 @@ std::string LogTable::time_zone_warning(Timestamp created, std::optional<Timesta
          "add time_zone=" + backends::format_offset(other) + " to the source's URL, or the zone's name";
 }
 
-Duration LogTable::server_offset() {
-  auto& [offset, read_at] = server_offset_;
+Duration LogTable::server_utc_offset() {
+  auto& [offset, read_at] = server_utc_offset_;
   if (!read_at || steady_time() - *read_at > std::chrono::minutes{1}) {
     offset = backends::server_offset(statements_, zone_ ? "" : model_.time_zone).value_or(Duration{0});
     read_at = steady_time();
@@ -296,6 +301,6 @@ Duration LogTable::server_offset() {
   return offset;
 }
 
-Timestamp LogTable::to_utc(Timestamp local) { return zone_ ? zone_->to_utc(local) : local - server_offset(); }
+Timestamp LogTable::to_utc(Timestamp local) { return zone_ ? zone_->to_utc(local) : local - server_utc_offset(); }
 
 }  // namespace waybill::logs

@@ -1,5 +1,5 @@
-// Makes an event from one row of a table that is followed through a database's log. LogTable::bind() has resolved
-// beforehand which columns give which fields of the event.
+// Makes an event from one row of a table that is followed through a database's log. LogTable::bind_columns() has
+// resolved beforehand which columns give which fields of the event.
 
 #include "common/raw_value.hpp"
 #include "common/sql_template.hpp"
@@ -39,30 +39,30 @@ std::uint64_t rank_of(std::string_view text) {
 /// Converts a name from kFieldNames to its index at compile time. An unknown name does not compile.
 struct KnownField {
   consteval KnownField(const char* name) {  // NOLINT(google-explicit-constructor): it stands for the name
-    while (kFieldNames.at(place) != name) ++place;
+    while (kFieldNames.at(index) != name) ++index;
   }
-  std::size_t place{0};
+  std::size_t index{0};
 };
 
 }  // namespace
 
 /// Fills one MappedRow from the values of one row. A value that can't be mapped does not throw: the first such problem
 /// is recorded in LogEvent::flaw, and the other fields are still filled.
-class LogTable::Row {
+class LogTable::RowMapper {
  public:
-  Row(LogTable& table, std::span<const Value> values, MappedRow& mapped)
-      : table_(table), values_(values), mapped_(mapped), row_(mapped.row), event_(row_.event) {}
+  RowMapper(LogTable& table, std::span<const Value> values, MappedRow& mapped)
+      : table_(table), values_(values), mapped_row_(mapped), log_event_(mapped.log_event), event_(log_event_.event) {}
 
   void map(std::optional<Timestamp> written, const std::string& generation) {
     (void)append(field("event_no"), event_.event_no);
     const std::uint64_t of_number = detail::fnv1a(event_.event_no);
-    mapped_.is_numbered_by_key = event_.event_no.empty() || table_.has_integer_event_no_;
+    mapped_row_.is_numbered_by_key = event_.event_no.empty() || table_.has_integer_event_no_;
     if (event_.event_no.empty()) event_.event_no = event_no_from_key(generation);
     is_event_no_complete_ = true;
-    mapped_.due = event_.next_retry_time = time(field("next_retry_time"));
+    mapped_row_.due_at = event_.next_retry_time = time(field("next_retry_time"));
     fill(field("aggregate_type"), event_.aggregate_type);
     // This makes a delayed event an aggregate of its own, so that later events do not wait for it.
-    if (mapped_.due && field("while_delayed").constant == "pass") event_.aggregate_type += "@" + event_.event_no;
+    if (mapped_row_.due_at && field("while_delayed").constant == "pass") event_.aggregate_type += "@" + event_.event_no;
     fill(field("aggregate_id"), event_.aggregate_id);
     fill(field("event_type"), event_.event_type);
     fill(field("event_source"), event_.event_source);
@@ -71,23 +71,24 @@ class LogTable::Row {
     event_.routing_key = text(field("routing_key"));
     event_.trace_id = text(field("trace_id"));
     event_.remark = text(field("remark"));
-    row_.has_version = read_number(field("event_version"), event_.event_version);
-    row_.has_max_retry_count = read_number(field("max_retry_count"), event_.max_retry_count);
+    log_event_.has_version = read_number(field("event_version"), event_.event_version);
+    log_event_.has_max_retry_count = read_number(field("max_retry_count"), event_.max_retry_count);
     was_last_time_zoneless_ = false;
-    mapped_.created = time(field("create_time"));
-    mapped_.is_in_assumed_zone = mapped_.created && was_last_time_zoneless_ && table_.assumes_zone_;
-    event_.create_time = mapped_.created ? mapped_.created : written;
+    mapped_row_.created_at = time(field("create_time"));
+    mapped_row_.is_in_assumed_zone = mapped_row_.created_at && was_last_time_zoneless_ && table_.assumes_zone_;
+    event_.create_time = mapped_row_.created_at ? mapped_row_.created_at : written;
     std::string type = content_type();
-    event_.event_payload = backends::payload_of(raw(field("event_payload"), type));
+    event_.event_payload = backends::payload_of(raw_value(field("event_payload"), type));
     event_.event_headers = headers(std::move(type));
     if (field("event_payload").column == kNoColumn) record_flaw("event_payload", "is not in the log");
-    mapped_.ranked_fingerprint = {rank_of(value_at(table_.rank_column_index_).value_or("")), fingerprint(of_number)};
-    if (const Value order_value = value_at(table_.order_column_index_)) mapped_.order_value = rank_of(*order_value);
+    mapped_row_.ranked_fingerprint = {rank_of(value_at(table_.rank_column_index_).value_or("")),
+                                      fingerprint(of_number)};
+    if (const Value order_value = value_at(table_.order_column_index_)) mapped_row_.order_value = rank_of(*order_value);
   }
 
  private:
-  [[nodiscard]] const Field& field(KnownField known) const { return table_.fields_[known.place]; }
-  [[nodiscard]] bool is_field(const Field& one, KnownField known) const { return &one == &field(known); }
+  [[nodiscard]] const FieldMapping& field(KnownField known) const { return table_.fields_[known.index]; }
+  [[nodiscard]] bool is_field(const FieldMapping& one, KnownField known) const { return &one == &field(known); }
   [[nodiscard]] Value value_at(std::size_t column) const { return column == kNoColumn ? Value{} : values_[column]; }
 
   /// Hashes the table, the key and the start of the payload. The payload tells a row from an earlier one with the same
@@ -108,13 +109,13 @@ class LogTable::Row {
   }
 
   void record_flaw(std::string_view name, const std::string& what) {
-    if (row_.flaw.empty()) row_.flaw = "the column for " + std::string(name) + " " + what;
+    if (log_event_.flaw.empty()) log_event_.flaw = "the column for " + std::string(name) + " " + what;
   }
 
   // Each function that appends a text returns false for NULL, and then appends nothing.
 
   /// If `strict` is given, bytes that are neither text nor a UUID are recorded as a flaw of that field.
-  bool append_column(std::size_t column, const Field* strict, std::string& to) {
+  bool append_column(std::size_t column, const FieldMapping* strict, std::string& to) {
     const Value value = value_at(column);
     if (!value) return false;
     if (!table_.is_column_binary_[column]) {
@@ -129,9 +130,9 @@ class LogTable::Row {
   }
 
   /// A constant is NULL as a whole if one of its placeholders is NULL.
-  bool append_constant(const Field& from, std::string& to) {
+  bool append_constant(const FieldMapping& from, std::string& to) {
     const std::size_t before = to.size();
-    for (const Field::TemplatePiece& part : from.parts) {
+    for (const FieldMapping::TemplatePiece& part : from.template_pieces) {
       to += part.text;
       if (!part.field || append_or_default(table_.fields_[*part.field], to)) continue;
       to.resize(before);
@@ -141,8 +142,8 @@ class LogTable::Row {
   }
 
   // Appends the value at the first path that has one. An empty aggregate_id counts as NULL.
-  bool append_json_part(const Field& from, std::string& to) const {
-    for (const detail::JsonPath& path : from.paths) {
+  bool append_json_part(const FieldMapping& from, std::string& to) const {
+    for (const detail::JsonPath& path : from.json_paths) {
       const Value part = detail::json_at(value_at(*from.column).value_or(""), path);
       if (!part || *part == "null") continue;
       const std::string plain = part->starts_with('"') ? json_unquote(*part) : std::string(*part);
@@ -152,19 +153,19 @@ class LogTable::Row {
     return false;
   }
 
-  bool append(const Field& from, std::string& to) {
+  bool append(const FieldMapping& from, std::string& to) {
     if (!from.column && !from.constant) return false;
     const bool is_strict = from.is_required_field || is_field(from, "topic") || is_field(from, "routing_key");
-    const bool has_value = !from.column         ? append_constant(from, to)
-                           : from.paths.empty() ? append_column(*from.column, is_strict ? &from : nullptr, to)
-                                                : append_json_part(from, to);
+    const bool has_value = !from.column              ? append_constant(from, to)
+                           : from.json_paths.empty() ? append_column(*from.column, is_strict ? &from : nullptr, to)
+                                                     : append_json_part(from, to);
     if (!has_value && from.is_required_field && !is_field(from, "aggregate_id")) record_flaw(from.name, "is NULL");
     return has_value;
   }
 
   // Appends the field's value, or for a required field without one its default: the key for the aggregate_id, "MQ" for
   // the channel, and otherwise the table's name. A constant's placeholder {event_no} gets the finished number.
-  bool append_or_default(const Field& from, std::string& to) {
+  bool append_or_default(const FieldMapping& from, std::string& to) {
     if (is_field(from, "event_no") && is_event_no_complete_)
       to += event_.event_no;
     else if (append(from, to))
@@ -178,12 +179,12 @@ class LogTable::Row {
     return from.is_required_field;
   }
 
-  void fill(const Field& from, std::string& to) {
+  void fill(const FieldMapping& from, std::string& to) {
     to.clear();
     (void)append_or_default(from, to);
   }
 
-  std::optional<std::string> text(const Field& from) {
+  std::optional<std::string> text(const FieldMapping& from) {
     std::optional<std::string> result;
     if ((from.column || from.constant) && !append(from, result.emplace())) result.reset();
     return result;
@@ -202,12 +203,13 @@ class LogTable::Row {
   }
 
   std::string event_no_from_key(const std::string& generation) {
-    const bool may_repeat = table_.key_.size() == 1 && backends::holds_integers(*table_.facts_.column(table_.key_[0]));
+    const bool may_repeat =
+        table_.key_columns_.size() == 1 && backends::holds_integers(*table_.facts_.column(table_.key_columns_[0]));
     return table_.model_.table + ":" + key_text() + (may_repeat ? generation : "");
   }
 
   /// Returns false, and leaves `to` as it is, unless the row has a whole number.
-  bool read_number(const Field& from, std::int32_t& to) {
+  bool read_number(const FieldMapping& from, std::int32_t& to) {
     const std::optional<std::string> given = text(from);
     if (!given) return false;
     std::string_view rest = detail::trim(*given, " ");
@@ -219,47 +221,47 @@ class LogTable::Row {
     return is_whole;
   }
 
-  std::optional<Timestamp> time(const Field& from) {
+  std::optional<Timestamp> time(const FieldMapping& from) {
     const std::optional<std::string> given = text(from);
     if (!given || given->empty()) return std::nullopt;
     const std::optional<ParsedColumnTime> read = parse_column_time(*given);
     // An event must not go out before it is due.
-    if (!read && !from.paths.empty() && is_field(from, "next_retry_time"))
+    if (!read && !from.json_paths.empty() && is_field(from, "next_retry_time"))
       record_flaw(from.name, "holds no time that waybill can read");
     if (!read) return std::nullopt;
-    const bool is_utc =
-        from.column && from.paths.empty() && table_.columns_[*from.column].type.starts_with(table_.server_.utc_type);
+    const bool is_utc = from.column && from.json_paths.empty() &&
+                        table_.columns_[*from.column].type.starts_with(table_.server_traits_.utc_type_prefix);
     was_last_time_zoneless_ = read->is_local && !is_utc;
     return storable_time(was_last_time_zoneless_ ? table_.to_utc(read->time) : read->time);
   }
 
   /// The default content type applies only to binary payloads, so for a text payload this avoids copying it.
   std::string content_type() {
-    const Field& type = field("content_type");
+    const FieldMapping& type = field("content_type");
     const bool says_nothing =
         !type.column && type.constant == detail::kUnknownBytes && !is_binary(field("event_payload"));
     return says_nothing ? "" : text(type).value_or("");
   }
 
-  [[nodiscard]] bool is_binary(const Field& from) const {
+  [[nodiscard]] bool is_binary(const FieldMapping& from) const {
     return from.column && from.column != kNoColumn && table_.is_column_binary_[*from.column];
   }
 
-  [[nodiscard]] backends::RawValue raw(const Field& from, std::string type) const {
+  [[nodiscard]] backends::RawValue raw_value(const FieldMapping& from, std::string type) const {
     if (!from.column) return {.content_type = std::move(type), .value = from.constant};
-    return {.path = from.paths.empty() ? std::nullopt : std::optional(from.paths.front()),
+    return {.path = from.json_paths.empty() ? std::nullopt : std::optional(from.json_paths.front()),
             .content_type = std::move(type),
             .value = std::optional<std::string>(value_at(*from.column)),
             .is_binary = is_binary(from)};
   }
 
   std::optional<std::string> headers(std::string type) {
-    backends::RawValue all = raw(field("event_headers"), std::move(type));
+    backends::RawValue all = raw_value(field("event_headers"), std::move(type));
     for (const std::size_t place : table_.header_field_indexes_)
-      if (const Field& header = table_.fields_[place]; std::optional<std::string> value = text(header))
+      if (const FieldMapping& header = table_.fields_[place]; std::optional<std::string> value = text(header))
         all.headers.emplace_back(header.name.substr(detail::kHeaderField.size()), std::move(*value));
-    const Field& key = field("aggregate_id");
-    if (field("key_type").constant == "column" && key.column && key.paths.empty() && value_at(*key.column) &&
+    const FieldMapping& key = field("aggregate_id");
+    if (field("key_type").constant == "column" && key.column && key.json_paths.empty() && value_at(*key.column) &&
         backends::holds_integers(table_.columns_[*key.column]))
       all.headers.emplace_back(detail::kKeyTypeHeader, "number");
     return backends::headers_of(std::move(all));
@@ -267,17 +269,17 @@ class LogTable::Row {
 
   LogTable& table_;
   std::span<const Value> values_;
-  MappedRow& mapped_;
-  LogEvent& row_;
+  MappedRow& mapped_row_;
+  LogEvent& log_event_;
   NewEvent& event_;
   bool is_event_no_complete_{false};    ///< The event's number is complete, so constants may name it.
   bool was_last_time_zoneless_{false};  ///< The last time that was read names no zone.
 };
 
-MappedRow LogTable::row_of(std::span<const Value> values, std::optional<Timestamp> written,
-                           const std::string& generation) {
+MappedRow LogTable::map_row(std::span<const Value> values, std::optional<Timestamp> written,
+                            const std::string& generation) {
   MappedRow mapped;
-  Row(*this, values, mapped).map(written, generation);
+  RowMapper(*this, values, mapped).map(written, generation);
   return mapped;
 }
 

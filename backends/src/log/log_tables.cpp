@@ -12,19 +12,19 @@
 
 namespace waybill::logs {
 
-LogTables::LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server)
+LogTables::LogTables(backends::Statements& statements, const LogOptions& options, LogTable::ServerTraits server)
     : statements_(statements),
-      url_options_(options.given),
+      url_options_(options.url_options),
       model_(options.model),
-      server_(server),
-      pattern_(options.given.text("tables")) {
-  schema_ = backends::first_text(statements_.get(server_.current_schema_query)).value_or("");
+      server_traits_(server),
+      pattern_(options.url_options.text("tables")) {
+  schema_ = backends::first_text(statements_.get(server_traits_.current_schema_query)).value_or("");
   if (!pattern_.empty() && pattern_.find('.') == std::string::npos) pattern_.insert(0, schema_ + '.');
   // Throws at once if no table fits the mapping.
   (void)any_table();
 }
 
-bool LogTables::fits(const std::string& name) const {
+bool LogTables::matches_pattern(const std::string& name) const {
   return glob_match(pattern_, name) && !name.ends_with(".waybill_log_position") && !is_listed_in("other_tables", name);
 }
 
@@ -39,14 +39,14 @@ bool LogTables::is_listed_in(const char* option, const std::string& name) const 
   return std::ranges::any_of(patterns_in_option(option), [&](const std::string& one) { return glob_match(one, name); });
 }
 
-// The server narrows the list by a LIKE on the table's name alone. fits() then applies the exact pattern.
+// The server narrows the list by a LIKE on the table's name alone. matches_pattern() then applies the exact pattern.
 std::vector<std::string> LogTables::matching_table_names() {
   if (pattern_.empty()) return {""};
   std::string like = pattern_.substr(pattern_.find('.') + 1);
   std::replace(like.begin(), like.end(), '*', '%');
   std::replace(like.begin(), like.end(), '?', '_');
-  std::vector<std::string> all = backends::texts_of(statements_.get(server_.tables_like_query).add(like));
-  std::erase_if(all, [&](const std::string& name) { return !fits(name); });
+  std::vector<std::string> all = backends::texts_of(statements_.get(server_traits_.tables_like_query).add(like));
+  std::erase_if(all, [&](const std::string& name) { return !matches_pattern(name); });
   if (all.empty()) throw StorageError(ErrorCode::schema, "no table fits tables=" + pattern_);
   std::sort(all.begin(), all.end());
   return all;
@@ -55,23 +55,23 @@ std::vector<std::string> LogTables::matching_table_names() {
 // Returns the matching tables that are not suspended, and of those only the members, if the server has any of them.
 std::vector<std::string> LogTables::names() {
   std::vector<std::string> all = matching_table_names();
-  std::erase_if(all, [&](const std::string& name) { return suspended_.contains(name); });
+  std::erase_if(all, [&](const std::string& name) { return suspended_tables_.contains(name); });
   std::vector<std::string> followed = all;
-  std::erase_if(followed, [&](const std::string& name) { return !members_.contains(name); });
+  std::erase_if(followed, [&](const std::string& name) { return !member_tables_.contains(name); });
   return followed.empty() ? all : followed;
 }
 
-std::string LogTables::qualified(const std::string& name) {
-  const std::string given = name.empty() ? label() : name;
+std::string LogTables::qualified_name(const std::string& name) {
+  const std::string given = name.empty() ? name_or_pattern() : name;
   return given.find('.') == std::string::npos ? schema_ + '.' + given : given;
 }
 
-bool LogTables::covers(const std::string& label, const std::string& name) {
-  return glob_match(qualified(label), qualified(name));
+bool LogTables::label_covers(const std::string& label, const std::string& name) {
+  return glob_match(qualified_name(label), qualified_name(name));
 }
 
 std::string LogTables::current_name_of(const std::string& name) {
-  if (pattern_.empty()) return name == qualified("") ? "" : name;
+  if (pattern_.empty()) return name == qualified_name("") ? "" : name;
   return name.empty() ? former_single_table_ : name;
 }
 
@@ -85,10 +85,10 @@ LogTable& LogTables::at(const std::string& name) {
 LogTable& LogTables::reload_table(const std::string& name) {
   std::optional<LogTable> table;
   try {
-    table.emplace(describe(name));
+    table.emplace(load_table(name));
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema) throw;
-    if (has(name)) throw;
+    if (has_table(name)) throw;
     table.emplace(first_table_fitting_mapping()).assume_table_name(name);
   }
   tables_.erase(name);
@@ -98,19 +98,20 @@ LogTable& LogTables::reload_table(const std::string& name) {
 // One table whose name matches by chance, but whose columns do not fit, must not stop the source for the others.
 LogTable LogTables::first_table_fitting_mapping() {
   std::vector<std::string> all = matching_table_names();
-  std::stable_partition(all.begin(), all.end(), [&](const std::string& name) { return !suspended_.contains(name); });
+  std::stable_partition(all.begin(), all.end(),
+                        [&](const std::string& name) { return !suspended_tables_.contains(name); });
   for (const std::string& name : all)
-    if (auto table =
-            backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return std::optional(describe(name)); }))
+    if (auto table = backends::tolerating({ErrorCode::schema, ErrorCode::denied},
+                                          [&] { return std::optional(load_table(name)); }))
       return *std::move(table);
-  return describe(all.front());
+  return load_table(all.front());
 }
 
-LogTable LogTables::describe(const std::string& name) {
-  if (name.empty()) return {statements_, model_, server_, {}};
+LogTable LogTables::load_table(const std::string& name) {
+  if (name.empty()) return {statements_, model_, server_traits_, {}};
   const std::string schema = name.substr(0, name.find('.'));
-  if (!server_.schemas_are_databases) return {statements_, model_, server_, {name, name}};
-  return {statements_in(schema), model_, server_, {name, name.substr(schema.size() + 1), schema}};
+  if (!server_traits_.schemas_are_databases) return {statements_, model_, server_traits_, {name, name}};
+  return {statements_in(schema), model_, server_traits_, {name, name.substr(schema.size() + 1), schema}};
 }
 
 // MySQL's catalogue queries ask about the current database, and a prepared statement stays in the database in which it

@@ -23,7 +23,7 @@ inline constexpr Timestamp kLastEventTime = std::chrono::sys_days{std::chrono::y
 }
 
 /// Reads a count of seconds, milliseconds, microseconds or nanoseconds since 1970. The magnitude decides the unit, as
-/// in ServerColumnTimes::sql_by_time_unit().
+/// in ServerTimeColumnSql::sql_by_time_unit().
 [[nodiscard]] inline std::optional<ParsedColumnTime> parse_epoch_time(std::string_view text) {
   const std::optional<std::int64_t> count = detail::parse_number<std::int64_t>(detail::cut_word(text, '.'));
   const std::optional<std::int64_t> millionths =

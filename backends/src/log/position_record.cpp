@@ -1,7 +1,7 @@
 // Reads and writes the position record: a copy of a log reader's position that stays with the followed database, as a
 // row of its table waybill_log_position, or else in the file that the option `position_file` names.
 //
-// The row's key is the source's "slot", the name that identifies it. text_ is the record as it was last read or
+// The row's key is the source's "slot", the name that identifies it. stored_text_ is the record as it was last read or
 // written. An update succeeds only if the row still has that text, so a reader that another has replaced can't
 // overwrite its successor's record. The statements that write are the server's own, and come in `sql_`.
 
@@ -36,15 +36,15 @@ auto retry_on_cluster_conflict(const remote::Connection& connection, const Work&
 
 }  // namespace
 
-PositionRecord::PositionRecord(remote::Connection& connection, const LogOptions& options, Sql sql)
+PositionRecord::PositionRecord(remote::Connection& connection, const LogOptions& options, SqlTexts sql)
     : connection_(connection),
       slot_(options.slot),
-      file_(options.given.text("position_file")),
+      file_(options.url_options.text("position_file")),
       publication_(options.publication),
       sql_(sql) {}
 
 // The catalogue is asked first, because a query of a missing table would leave an error in the server's log.
-std::map<std::string, std::string> PositionRecord::rows() {
+std::map<std::string, std::string> PositionRecord::read_all_rows() {
   backends::Statements& statements = connection_.statements();
   std::map<std::string, std::string> all;
   const auto read_all = [&] {
@@ -59,19 +59,19 @@ std::map<std::string, std::string> PositionRecord::rows() {
 }
 
 std::optional<LogPosition> PositionRecord::read() {
-  text_.reset();
-  if (!is_in_database() && std::filesystem::exists(file_)) text_ = read_text_file(file_, "position_file");
+  stored_text_.reset();
+  if (!is_in_database() && std::filesystem::exists(file_)) stored_text_ = read_text_file(file_, "position_file");
   // The file is overwritten by each save and deleted with the source, so a file with other contents is refused.
-  if (text_ && !text_->empty() && !LogPosition::is_position(*text_))
+  if (stored_text_ && !stored_text_->empty() && !LogPosition::is_position(*stored_text_))
     throw ConfigError("position_file: '" + file_ + "' holds something else than a position; name another file");
   if (is_in_database())
-    if (auto row = rows().extract(slot_)) text_ = std::move(row.mapped());
-  return text_ ? std::optional(LogPosition::parse(*text_)) : std::nullopt;
+    if (auto row = read_all_rows().extract(slot_)) stored_text_ = std::move(row.mapped());
+  return stored_text_ ? std::optional(LogPosition::parse(*stored_text_)) : std::nullopt;
 }
 
-std::map<std::string, LogPosition> PositionRecord::others() {
+std::map<std::string, LogPosition> PositionRecord::read_other_sources() {
   std::map<std::string, LogPosition> all;
-  for (const auto& [slot, text] : rows())
+  for (const auto& [slot, text] : read_all_rows())
     if (slot != slot_) all.emplace(slot, LogPosition::parse(text));
   return all;
 }
@@ -82,16 +82,16 @@ std::string PositionRecord::creation_obstacle() {
 }
 
 std::string PositionRecord::write(LogPosition position) {
-  position.written = SystemClock{}.now();
+  position.written_at = SystemClock{}.now();
   const std::string text = position.text();
   if (is_in_database()) {
     if (std::string refusal = write_row(text); !refusal.empty()) return refusal;
   } else {
     backends::AtomicFileWriter draft({.path = file_, .replace = true});
     draft.write(text);
-    draft.publish();
+    draft.commit();
   }
-  text_ = text;
+  stored_text_ = text;
   return {};
 }
 
@@ -103,7 +103,7 @@ std::string PositionRecord::write(LogPosition position) {
 std::string PositionRecord::write_row(const std::string& text) try {
   constexpr const char* kReadOnly = "the server is read-only";
   backends::Statements& statements = connection_.statements();
-  if (!text_ && connection_.is_read_only()) return kReadOnly;
+  if (!stored_text_ && connection_.is_read_only()) return kReadOnly;
   if (lacks_table_) {
     if (std::string why = creation_obstacle(); !why.empty()) return why;
     sql_.change_schema(connection_, [&] {
@@ -112,8 +112,8 @@ std::string PositionRecord::write_row(const std::string& text) try {
     lacks_table_ = false;
   }
   const std::size_t changed = retry_on_cluster_conflict(connection_, [&] {
-    return text_ ? statements.get(sql_.update).add(text, slot_, *text_).run()
-                 : statements.get(sql_.insert).add(text, slot_).run();
+    return stored_text_ ? statements.get(sql_.update).add(text, slot_, *stored_text_).run()
+                        : statements.get(sql_.insert).add(text, slot_).run();
   });
   if (changed != 0) return {};
   if (connection_.is_read_only()) return kReadOnly;
@@ -124,7 +124,7 @@ std::string PositionRecord::write_row(const std::string& text) try {
   throw;
 }
 
-std::string PositionRecord::forget() {
+std::string PositionRecord::remove() {
   if (!read()) return {};
   if (!is_in_database()) return std::filesystem::remove(file_) ? "the file " + file_ : "";
   connection_.require_writable();
@@ -146,20 +146,22 @@ std::vector<std::pair<std::string, std::string>> describe_position(
   const std::optional<LogPosition> recorded = record.read();
   const LogPosition position = stored.empty() ? recorded.value_or(LogPosition{}) : LogPosition::parse(stored);
   std::vector<std::pair<std::string, std::string>> facts;
-  facts.emplace_back("position", position.at.empty() ? "none" : place_of(position.at));
-  if (position.committed != Timestamp{}) facts.emplace_back("last_commit", format_time(position.committed));
-  if (position.not_before != Timestamp{}) facts.emplace_back("not_before", format_time(position.not_before));
-  if (!position.at.empty())
-    facts.emplace_back("table_read", !position.reads_existing ? "done"
-                                     : position.fills_gap     ? "filling a gap"
-                                                              : "not finished");
+  facts.emplace_back("position", position.log_coordinate.empty() ? "none" : place_of(position.log_coordinate));
+  if (position.last_commit_time != Timestamp{})
+    facts.emplace_back("last_commit", format_time(position.last_commit_time));
+  if (position.seek_time != Timestamp{}) facts.emplace_back("not_before", format_time(position.seek_time));
+  if (!position.log_coordinate.empty())
+    facts.emplace_back("table_read", !position.reads_existing_rows ? "done"
+                                     : position.fills_gap          ? "filling a gap"
+                                                                   : "not finished");
   if (!recorded) return facts;
-  if (!stored.empty() && !recorded->at.empty()) facts.emplace_back("delivered_to", place_of(recorded->at));
-  facts.emplace_back("store", recorded->store.empty()        ? "memory:"
-                              : recorded->store_file.empty() ? recorded->store
-                                                             : recorded->store + " in " + recorded->store_file);
-  facts.emplace_back("reader", recorded->reader.empty() ? "none" : recorded->reader);
-  if (recorded->written != Timestamp{}) facts.emplace_back("recorded", format_time(recorded->written));
+  if (!stored.empty() && !recorded->log_coordinate.empty())
+    facts.emplace_back("delivered_to", place_of(recorded->log_coordinate));
+  facts.emplace_back("store", recorded->store_origin.empty() ? "memory:"
+                              : recorded->store_file.empty() ? recorded->store_origin
+                                                             : recorded->store_origin + " in " + recorded->store_file);
+  facts.emplace_back("reader", recorded->reader_run_id.empty() ? "none" : recorded->reader_run_id);
+  if (recorded->written_at != Timestamp{}) facts.emplace_back("recorded", format_time(recorded->written_at));
   return facts;
 }
 

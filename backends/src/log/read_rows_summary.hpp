@@ -111,26 +111,30 @@ class ReadRowsSummary {
 class ReadRowsSummary::Comparison {
  public:
   explicit Comparison(ReadRowsSummary seen)
-      : seen_(std::move(seen)), event_row_tallies_(seen_.ranges_.size()), all_row_tallies_(seen_.ranges_.size()) {}
+      : summary_(std::move(seen)),
+        event_row_tallies_(summary_.ranges_.size()),
+        all_row_tallies_(summary_.ranges_.size()) {}
 
   /// A row that is finished or filtered out now may have been an event when it was read. So each range is added up both
   /// with and without such rows, and it matches if either sum does.
-  void count(RankedFingerprint row, bool is_event) {
-    const std::size_t range = seen_.range_of(row.rank);
-    if (is_older(row) || range == all_row_tallies_.size()) return;
+  void add_row(RankedFingerprint row, bool is_event) {
+    const std::size_t range = summary_.range_of(row.rank);
+    if (precedes_read_rows(row) || range == all_row_tallies_.size()) return;
     all_row_tallies_[range].add(row);
     if (is_event) event_row_tallies_[range].add(row);
   }
 
   /// Returns whether the row ranks before all that were read.
-  [[nodiscard]] bool is_older(RankedFingerprint row) const { return seen_.empty() || row.rank < seen_.lowest_rank_; }
+  [[nodiscard]] bool precedes_read_rows(RankedFingerprint row) const {
+    return summary_.empty() || row.rank < summary_.lowest_rank_;
+  }
   [[nodiscard]] bool may_be_missed(RankedFingerprint row) const {
-    return is_older(row) || differs(seen_.range_of(row.rank));
+    return precedes_read_rows(row) || differs(summary_.range_of(row.rank));
   }
 
   /// Returns the summary without the rows of the ranges that are to be read again.
-  [[nodiscard]] ReadRowsSummary confirmed() const {
-    ReadRowsSummary rest = seen_;
+  [[nodiscard]] ReadRowsSummary without_differing_ranges() const {
+    ReadRowsSummary rest = summary_;
     for (std::size_t range = 0; range < all_row_tallies_.size(); ++range)
       if (differs(range)) rest.ranges_[range].tally = {};
     return rest;
@@ -139,11 +143,11 @@ class ReadRowsSummary::Comparison {
  private:
   [[nodiscard]] bool differs(std::size_t range) const {
     if (range == all_row_tallies_.size()) return true;
-    return seen_.ranges_[range].tally != event_row_tallies_[range] &&
-           seen_.ranges_[range].tally != all_row_tallies_[range];
+    return summary_.ranges_[range].tally != event_row_tallies_[range] &&
+           summary_.ranges_[range].tally != all_row_tallies_[range];
   }
 
-  ReadRowsSummary seen_;
+  ReadRowsSummary summary_;
   std::vector<RowCountAndSum> event_row_tallies_;
   std::vector<RowCountAndSum> all_row_tallies_;
 };

@@ -16,20 +16,20 @@ namespace {
 /// - `SOURCE delayed FINGERPRINT/DUE/WRITTEN[/FILE][%%HOME] TABLE KEY…` for a delayed one.
 ///
 /// The fingerprint is a hash of the row, which tells it from a later row with the same key. DUE, WRITTEN and FILE are
-/// the members of DelayedRow, and together make up `delay`. HOME is LogEvent::home, the namespace of the event's
-/// number. The table and each part of the key are encoded by encode_word().
-struct Reference {
+/// the members of DelayedRowInfo, and together make up `delay_info_text`. HOME is LogEvent::home, the namespace of the
+/// event's number. The table and each part of the key are encoded by encode_word().
+struct RowReference {
   std::size_t index;  ///< Its place among those that were asked for.
   std::string_view fingerprint;
   std::string_view key;
-  std::string_view delay{};
+  std::string_view delay_info_text{};
 };
-using References = std::vector<Reference>;
+using RowReferences = std::vector<RowReference>;
 
 /// Calls `work` for each table that is still there, with a limited number of its references at a time.
 void for_each_table(LogTables& tables, std::span<const std::string> texts,
-                    const std::function<void(LogTable&, References)>& work) {
-  std::map<std::string, References> by_table;
+                    const std::function<void(LogTable&, RowReferences)>& work) {
+  std::map<std::string, RowReferences> by_table;
   for (std::size_t index = 0; index < texts.size(); ++index) {
     std::string_view words = texts[index];
     detail::cut_word(words), detail::cut_word(words);
@@ -45,8 +45,8 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
     if (!std::binary_search(present.begin(), present.end(), now)) continue;
     LogTable table = tables.at(now);
     if (now != name) table.assume_table_name(name);  // The name is a part of each fingerprint.
-    const auto has_other_key = [&](const Reference& one) {
-      return detail::split_at(' ', one.key).size() != table.key().size();
+    const auto has_other_key = [&](const RowReference& one) {
+      return detail::split_at(' ', one.key).size() != table.key_columns().size();
     };
     std::erase_if(references, has_other_key);
     backends::in_parts(references, [&](auto part) { work(table, {part.begin(), part.end()}); });
@@ -56,20 +56,20 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
 /// A prepared statement of the form `PREFIX WHERE (key columns) IN (the references' keys) END`, with its parameters.
 class KeyedStatement {
  public:
-  KeyedStatement(const LogTable& table, const std::string& sql_prefix, const References& references,
+  KeyedStatement(const LogTable& table, const std::string& sql_prefix, const RowReferences& references,
                  std::string_view end = {}) {
     const backends::Driver& driver = table.statements().driver();
     std::vector<std::string> names;
     std::vector<std::string> places;
-    for (const std::string& name : table.key()) {
+    for (const std::string& name : table.key_columns()) {
       names.push_back(driver.dialect->quoted(name));
-      places.push_back(table.server().typed_parameter_sql(*table.facts().column(name)));
+      places.push_back(table.server_traits().typed_parameter_sql(*table.facts().column(name)));
     }
     const std::vector<std::string> rows(references.size(), "(" + backends::list_of(places) + ")");
     statement_ = driver.prepare(sql_prefix + " WHERE (" + backends::list_of(names) + ") IN (" +
                                 backends::list_of(rows) + ")" + std::string(end));
-    for (Reference one : references)
-      for (const std::string& name : table.key())
+    for (RowReference one : references)
+      for (const std::string& name : table.key_columns())
         parameters_.push_back(
             table.as_parameter(*table.facts().column(name), decode_word(detail::cut_word(one.key)).value_or("")));
     for (const std::string& one : parameters_) statement_->add(one);
@@ -93,13 +93,13 @@ using FoundRows = std::map<std::string, FoundRow, std::less<>>;
 /// 1 if the row is still an event by the table's condition, and always 1 unless `filters` is set. The second names the
 /// file that stores the row, and is NULL on a server that can't tell.
 std::string select_for_lookup(LogTable& table, bool filters) {
-  const std::string condition = !filters || table.condition().empty() ? "1 = 1" : table.condition();
-  const std::string_view file = table.server().row_file_expression;
-  return table.select(std::array<LogTable::SortTerm, 2>{
+  const std::string condition = !filters || table.event_condition().empty() ? "1 = 1" : table.event_condition();
+  const std::string_view file = table.server_traits().row_file_expression;
+  return table.prepare_select_sql(std::array<LogTable::SortTerm, 2>{
       {{"CASE WHEN " + condition + " THEN 1 ELSE 0 END", {}}, {file.empty() ? "NULL" : std::string(file), {}}}});
 }
 
-/// Runs a statement that begins with select_for_lookup(), and returns its rows by LogTable::key_as_words().
+/// Runs a statement that begins with select_for_lookup(), and returns its rows by LogTable::encoded_key().
 FoundRows read_rows_by_key(backends::Statement& statement, LogTable& table) {
   // Mapping a row may take a statement of its own, so all are fetched first.
   const auto rows = backends::rows_of(statement, [](const backends::Statement& row) {
@@ -110,54 +110,55 @@ FoundRows read_rows_by_key(backends::Statement& statement, LogTable& table) {
   FoundRows found;
   for (const auto& texts : rows) {
     const std::vector<Value> values(texts.begin(), texts.end());
-    const MappedRow row = table.row_of(values, std::nullopt, {});
-    const RowLookupResult lookup{RowState{values.end()[-2] == "1", row.due}, texts.back().value_or("")};
-    found.insert({table.key_as_words(values),
+    const MappedRow row = table.map_row(values, std::nullopt, {});
+    const RowLookupResult lookup{RowState{values.end()[-2] == "1", row.due_at}, texts.back().value_or("")};
+    found.insert({table.encoded_key(values),
                   {lookup, detail::hex_digits(row.ranked_fingerprint.fingerprint), sample_of(table, values, row)}});
   }
   return found;
 }
 
 /// Reads the rows that have the references' keys. `end` is appended to the SELECT, such as a locking clause.
-FoundRows find_rows(LogTable& table, const References& references, std::string_view end = {}) {
+FoundRows find_rows(LogTable& table, const RowReferences& references, std::string_view end = {}) {
   return read_rows_by_key(*KeyedStatement(table, select_for_lookup(table, true), references, end), table);
 }
 
-DelayedRow parse_delayed_row(std::string_view words) {
+DelayedRowInfo parse_delayed_row(std::string_view words) {
   const auto cut_time = [&] {
     return time_of(detail::parse_number<std::uint64_t>(detail::cut_word(words, '/')).value_or(0));
   };
   return {cut_time(), cut_time(), std::string(words)};
 }
 
-RowLookupResult missing_row(const std::string& table, const Reference& reference) {
-  const DelayedRow recorded = parse_delayed_row(reference.delay);
-  return {RowState{.due = recorded.due, .is_gone = true}, {}, recorded, table, std::string(reference.key)};
+RowLookupResult missing_row(const std::string& table, const RowReference& reference) {
+  const DelayedRowInfo recorded = parse_delayed_row(reference.delay_info_text);
+  return {RowState{.due = recorded.due_at, .is_gone = true}, {}, recorded, table, std::string(reference.key)};
 }
 
 /// Fills in the results of the references whose rows are found, and removes those from the list. Returns false if the
 /// server has returned a key that was not asked for, as when it ignores case. The remaining rows may then exist too.
-bool resolve_found_references(LogTable& table, References& references, std::string_view end,
+bool resolve_found_references(LogTable& table, RowReferences& references, std::string_view end,
                               std::vector<RowLookupResult>& lookups) {
   const auto found = find_rows(table, references, end);
   std::set<std::string_view> asked;
-  std::erase_if(references, [&](const Reference& one) {
+  std::erase_if(references, [&](const RowReference& one) {
     const auto row = found.find(one.key);
     if (row == found.end()) return false;
     asked.insert(one.key);
     lookups[one.index] = row->second.lookup;
     // After TRUNCATE, another row may have the key.
-    if (row->second.fingerprint == one.fingerprint) lookups[one.index].recorded = parse_delayed_row(one.delay);
+    if (row->second.fingerprint == one.fingerprint)
+      lookups[one.index].recorded_info = parse_delayed_row(one.delay_info_text);
     return true;
   });
   return asked.size() == found.size();
 }
 
 /// Returns the references whose rows are as they were read. A key may have been used again, as after TRUNCATE.
-References unchanged_references(LogTable& table, References references, std::string_view end = {}) {
+RowReferences unchanged_references(LogTable& table, RowReferences references, std::string_view end = {}) {
   if (references.empty()) return references;
   const auto found = find_rows(table, references, end);
-  std::erase_if(references, [&](const Reference& one) {
+  std::erase_if(references, [&](const RowReference& one) {
     const auto row = found.find(one.key);
     return row == found.end() || row->second.fingerprint != one.fingerprint;
   });
@@ -165,15 +166,16 @@ References unchanged_references(LogTable& table, References references, std::str
 }
 
 /// Deletes, in one transaction, the rows that still have their fingerprints. A row must not change between that check
-/// and the DELETE. MySQL ensures that by locking it in the SELECT, and on PostgreSQL guard_deletion() makes the DELETE
-/// fail. Returns how many rows were deleted, or nullopt if a conflict with another transaction prevented it.
+/// and the DELETE. MySQL ensures that by locking it in the SELECT, and on PostgreSQL fail_on_delete_conflict() makes
+/// the DELETE fail. Returns how many rows were deleted, or nullopt if a conflict with another transaction prevented it.
 std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& table,
-                                     const References& references) try {
-  const LogTable::Server& server = table.server();
+                                     const RowReferences& references) try {
+  const LogTable::ServerTraits& server = table.server_traits();
   remote::Transaction transaction(connection);
   std::optional<remote::ShortLockWait> short_wait;
-  server.guard_deletion != nullptr ? server.guard_deletion(connection) : void(short_wait.emplace(connection));
-  const References free = unchanged_references(table, references, server.skip_locked_clause);
+  server.fail_on_delete_conflict != nullptr ? server.fail_on_delete_conflict(connection)
+                                            : void(short_wait.emplace(connection));
+  const RowReferences free = unchanged_references(table, references, server.skip_locked_clause);
   if (!free.empty()) (*KeyedStatement(table, "DELETE FROM " + table.quoted_name(), free)).run();
   transaction.commit_or_throw_storage_error();
   return free.size();
@@ -184,16 +186,16 @@ std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& t
 
 }  // namespace
 
-std::string reference_to(const std::string& source, const std::optional<DelayedRow>& delayed, const LogTable& table,
+std::string reference_to(const std::string& source, const std::optional<DelayedRowInfo>& delayed, const LogTable& table,
                          std::span<const Value> values, const MappedRow& row) {
-  const std::string home = row.row.home.empty() ? "" : LogRow::kHome + row.row.home;
+  const std::string home = row.log_event.home.empty() ? "" : LogRow::kHome + row.log_event.home;
   std::string fingerprint = detail::hex_digits(row.ranked_fingerprint.fingerprint);
   if (delayed)
-    for (const Timestamp time : {delayed->due, delayed->written})
+    for (const Timestamp time : {delayed->due_at, delayed->written_at})
       fingerprint += '/' + std::to_string(microseconds_of(time));
   // Reference shows the two forms. The home is put at a place where earlier releases can still parse them.
   return source + (delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
-         encode_word(table.name()) + ' ' + table.key_as_words(values);
+         encode_word(table.name()) + ' ' + table.encoded_key(values);
 }
 
 void add_file_to_reference(std::string& reference, std::string_view file) {
@@ -205,19 +207,19 @@ void add_file_to_reference(std::string& reference, std::string_view file) {
 // table's name, and the fields that may be derived from it. It also leaves out blanks, because JSON has different ones
 // in the log and in the table.
 RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
-  const NewEvent& event = row.row.event;
-  const std::string key = table.key_as_words(values);
+  const NewEvent& event = row.log_event.event;
+  const std::string key = table.encoded_key(values);
   std::string content = key + '\0' + (row.is_numbered_by_key ? "" : event.event_no) + '\0' + event.event_payload;
   std::erase(content, ' ');
-  return {key, detail::fnv1a(content, microseconds_of(row.created.value_or(Timestamp{}))), row.created};
+  return {key, detail::fnv1a(content, microseconds_of(row.created_at.value_or(Timestamp{}))), row.created_at};
 }
 
 // A missing row may cancel its event. So a row is reported as missing only if neither a commit that is not visible yet
 // nor row-level security can be hiding it.
 std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references) {
   std::vector<RowLookupResult> lookups(references.size());
-  for_each_table(tables, references, [&](LogTable& table, References missing) {
-    const LogTable::Server& server = table.server();
+  for_each_table(tables, references, [&](LogTable& table, RowReferences missing) {
+    const LogTable::ServerTraits& server = table.server_traits();
     backends::tolerating({ErrorCode::denied}, [&] {
       if (!resolve_found_references(table, missing, {}, lookups) || missing.empty()) return;
       if (!server.await_commit_clause.empty() &&
@@ -227,7 +229,8 @@ std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std
       if (!server.row_security_query.empty() &&
           first_integer(table.statements().get(server.row_security_query).add(name)) != 0)
         return;
-      for (const Reference& one : missing) lookups[one.index] = missing_row(tables.current_name_of(table.name()), one);
+      for (const RowReference& one : missing)
+        lookups[one.index] = missing_row(tables.current_name_of(table.name()), one);
     });
   });
   return lookups;
@@ -236,7 +239,7 @@ std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std
 std::optional<RowSample> first_row(LogTable table) {
   const backends::Driver& driver = table.statements().driver();
   std::vector<std::string> key;
-  for (const std::string& name : table.key()) key.push_back("t." + driver.dialect->quoted(name));
+  for (const std::string& name : table.key_columns()) key.push_back("t." + driver.dialect->quoted(name));
   const std::string sql = select_for_lookup(table, false) + " ORDER BY " + backends::list_of(key) + " LIMIT 1";
   const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema},
                                                [&] { return read_rows_by_key(*driver.prepare(sql), table); });
@@ -245,11 +248,11 @@ std::optional<RowSample> first_row(LogTable table) {
 
 // Errors are tolerated because the key comes from another table, and may not be valid for this table's columns.
 bool has_row(LogTable table, const RowSample& sample) {
-  if (detail::split_at(' ', sample.key).size() != table.key().size()) return false;
+  if (detail::split_at(' ', sample.key).size() != table.key_columns().size()) return false;
   const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, [&] {
     return read_rows_by_key(*KeyedStatement(table, select_for_lookup(table, false), {{0, {}, sample.key}}), table);
   });
-  return !found.empty() && found.begin()->second.sample.content == sample.content;
+  return !found.empty() && found.begin()->second.sample.content_hash == sample.content_hash;
 }
 
 // Deletes the rows that are unchanged since they were read. Failed attempts at single rows may take kLongestWait in
@@ -258,8 +261,8 @@ void erase_rows(remote::Connection& connection, LogTables& tables, std::span<con
   constexpr Duration kLongestWait = std::chrono::milliseconds{250};  // No event is read meanwhile.
   Duration waited{0};
   std::size_t left = 0;
-  for_each_table(tables, references, [&](LogTable& table, References asked) {
-    const References rows = unchanged_references(table, std::move(asked));
+  for_each_table(tables, references, [&](LogTable& table, RowReferences asked) {
+    const RowReferences rows = unchanged_references(table, std::move(asked));
     left += rows.size();
     if (rows.empty() || waited >= kLongestWait) return;
     const std::optional<std::size_t> together = try_erase(connection, table, rows);

@@ -12,34 +12,35 @@ namespace waybill::logs {
 
 /// What a delayed row's reference records, so that its event can still be handled once the row is gone. References from
 /// earlier releases have none of these values.
-struct DelayedRow {
-  Timestamp due{};
-  Timestamp written{};  ///< The time of its commit, or at which it was read from the table.
-  std::string file{};   ///< As LogTable::Server::row_file_expression, or empty if the row was not seen in the table.
+struct DelayedRowInfo {
+  Timestamp due_at{};
+  Timestamp written_at{};  ///< The time of its commit, or at which it was read from the table.
+  /// As LogTable::ServerTraits::row_file_expression, or empty if the row was not seen in the table.
+  std::string storage_file{};
 };
 
 /// Returns the text of the field LogRow::kReference.
-[[nodiscard]] std::string reference_to(const std::string& source, const std::optional<DelayedRow>& delayed,
+[[nodiscard]] std::string reference_to(const std::string& source, const std::optional<DelayedRowInfo>& delayed,
                                        const LogTable& table, std::span<const Value> values, const MappedRow& row);
-/// Adds DelayedRow::file to a reference that has none yet.
+/// Adds DelayedRowInfo::storage_file to a reference that has none yet.
 void add_file_to_reference(std::string& reference, std::string_view file);
 
 /// The result of looking up one reference in its table.
 struct RowLookupResult {
   /// It is nullopt if the table can't tell. For a missing row, both `is_gone` and `is_wanted` are true.
   std::optional<RowState> state{};
-  std::string file{};     ///< Where the row is stored now, as LogTable::Server::row_file_expression.
-  DelayedRow recorded{};  ///< The values from the reference.
+  std::string storage_file{};      ///< Where the row is stored now, as LogTable::ServerTraits::row_file_expression.
+  DelayedRowInfo recorded_info{};  ///< The values from the reference.
   // The next two are set only for a missing row.
   std::string table{};  ///< The table's current name in LogTables.
-  std::string key{};    ///< As LogTable::key_as_words().
+  std::string key{};    ///< As LogTable::encoded_key().
 };
 
 /// Identifies a row independently of its table, so that a copy of it can be recognised in another table.
 struct RowSample {
-  std::string key;        ///< As LogTable::key_as_words().
-  std::uint64_t content;  ///< A hash of the key, the event number, the payload and create_time.
-  std::optional<Timestamp> created;
+  std::string key;             ///< As LogTable::encoded_key().
+  std::uint64_t content_hash;  ///< A hash of the key, the event number, the payload and create_time.
+  std::optional<Timestamp> created_at;
 };
 
 [[nodiscard]] RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row);

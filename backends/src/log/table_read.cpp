@@ -2,9 +2,10 @@
 // them: the rows from before the first start, and those of a part of the log that the server has discarded (a "gap").
 //
 // Each table is read by one sorted query, whose rows are streamed. To fill a gap, the missed rows must be told from
-// those that were sent before. If the server can do that, ReadOptions::condition selects them. Otherwise the tables are
-// read twice. The first pass (is_comparing_) adds up a checksum for each range of rows, and compares it with the
-// summary of all rows that were read, LogPosition::seen. The second pass sends the rows of the ranges that differ.
+// those that were sent before. If the server can do that, ReadOptions::gap_condition selects them. Otherwise the tables
+// are read twice. The first pass (is_comparing_) adds up a checksum for each range of rows, and compares it with the
+// summary of all rows that were read, LogPosition::rows_read_summary. The second pass sends the rows of the ranges that
+// differ.
 //
 // A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
 // whose MappedRow::order_value is below it are not sent when a gap is filled.
@@ -34,11 +35,11 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
       position_(position),
       read_options_(std::move(choice)),
       table_names_(tables.names()),
-      resume_token_(position.after) {
-  if (!position_.reads_existing)
-    std::erase_if(table_names_, [&](const std::string& name) { return !position_.unread.contains(name); });
-  if (position_.fills_gap && read_options_.condition.empty()) comparison_.emplace(position_.seen);
-  is_comparing_ = comparison_ && !position_.seen.empty();
+      resume_token_(position.table_read_cursor) {
+  if (!position_.reads_existing_rows)
+    std::erase_if(table_names_, [&](const std::string& name) { return !position_.unread_tables.contains(name); });
+  if (position_.fills_gap && read_options_.gap_condition.empty()) comparison_.emplace(position_.rows_read_summary);
+  is_comparing_ = comparison_ && !position_.rows_read_summary.empty();
 }
 
 TableRead::~TableRead() {
@@ -52,7 +53,7 @@ TableRead::~TableRead() {
 bool TableRead::step(const RowConsumer& take) {
   if (table_index_ == table_names_.size()) {
     if (!std::exchange(is_comparing_, false)) return false;
-    position_.seen = comparison_->confirmed();
+    position_.rows_read_summary = comparison_->without_differing_ranges();
     table_index_ = 0;
   }
   if (!first_fetch_.valid() && !rows_) {
@@ -62,8 +63,8 @@ bool TableRead::step(const RowConsumer& take) {
     rows_.reset();
     ++table_index_;
   } else if (is_comparing_) {
-    const MappedRow row = table_->row_of(values_, std::nullopt, {});
-    if (!is_below_floor(row)) comparison_->count(row.ranked_fingerprint, table_->is_event(values_));
+    const MappedRow row = table_->map_row(values_, std::nullopt, {});
+    if (!is_below_skip_floor(row)) comparison_->add_row(row.ranked_fingerprint, table_->is_event(values_));
   } else {
     emit_current_row(take);
   }
@@ -79,27 +80,27 @@ bool TableRead::step(const RowConsumer& take) {
 void TableRead::open_table() {
   std::string_view after = resume_token_;
   const std::string last_table = decode_word(detail::cut_word(after)).value_or("");
-  is_newly_followed_table_ = position_.unread.contains(table_names_[table_index_]);
-  wants_all_rows_ = (position_.reads_existing && !position_.fills_gap) ||
-                    (is_newly_followed_table_ &&
-                     (read_options_.wants_existing || tables_.is_listed_in("own_tables", table_names_[table_index_])));
+  is_newly_followed_table_ = position_.unread_tables.contains(table_names_[table_index_]);
+  wants_all_rows_ = (position_.reads_existing_rows && !position_.fills_gap) ||
+                    (is_newly_followed_table_ && (read_options_.wants_existing_rows ||
+                                                  tables_.is_listed_in("own_tables", table_names_[table_index_])));
   if (is_comparing_ ? is_newly_followed_table_ : table_names_[table_index_] < last_table) return;
   table_.emplace(tables_.at(table_names_[table_index_]));
   parameters_.clear();
   std::string sql;
   if (is_comparing_) {
-    sql = table_->select({});
+    sql = table_->prepare_select_sql({});
   } else {
     order_ = table_->order();
     std::vector<std::string> conditions{"1 = 1"};
-    for (const std::string& one : {table_->condition(), wants_all_rows_ ? "" : read_options_.condition})
+    for (const std::string& one : {table_->event_condition(), wants_all_rows_ ? "" : read_options_.gap_condition})
       if (!one.empty()) conditions.push_back("(" + one + ")");
-    if (table_names_[table_index_] == last_table && !order_.signature.empty() &&
-        detail::cut_word(after) == order_.signature)
-      conditions.push_back(condition_after(after));
+    if (table_names_[table_index_] == last_table && !order_.terms_hash.empty() &&
+        detail::cut_word(after) == order_.terms_hash)
+      conditions.push_back(resume_condition(after));
     std::vector<std::string> terms;
-    for (const LogTable::SortTerm& term : order_.terms) terms.push_back(term.value);
-    sql = table_->select(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
+    for (const LogTable::SortTerm& term : order_.terms) terms.push_back(term.expression);
+    sql = table_->prepare_select_sql(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
           backends::list_of(terms);
   }
   first_fetch_ =
@@ -114,8 +115,8 @@ void TableRead::open_table() {
 // Returns the condition for rows that sort after the saved one. A row does so if its first term is greater, or if that
 // is equal and its remaining terms sort later.
 // For two terms that can't be NULL, the result is `(a > ? OR a = ? AND (b > ? OR b = ? AND 1 = 0))`.
-std::string TableRead::condition_after(std::string_view words) {
-  const bool nulls_first = table_->server().sorts_nulls_first;
+std::string TableRead::resume_condition(std::string_view words) {
+  const bool nulls_first = table_->server_traits().sorts_nulls_first;
   std::string sql;
   for (const auto& [value, column] : order_.terms) {
     const std::optional<std::string> last = decode_word(detail::cut_word(words));
@@ -123,7 +124,7 @@ std::string TableRead::condition_after(std::string_view words) {
       sql += "(" + (nulls_first ? value + " IS NOT NULL OR " : "") + value + " IS NULL AND ";
       continue;
     }
-    const std::string parameter = table_->server().typed_parameter_sql(column);
+    const std::string parameter = table_->server_traits().typed_parameter_sql(column);
     parameters_.insert(parameters_.end(), 2, table_->as_parameter(column, *last));
     sql += "(" + (column.nullable && !nulls_first ? value + " IS NULL OR " : "");
     sql.append(value).append(" > ").append(parameter).append(" OR ");
@@ -141,16 +142,17 @@ bool TableRead::fetch() {
 }
 
 // Returns whether the row was skipped on purpose. If the server itself selects the rows of the gap, no floor applies.
-bool TableRead::is_below_floor(const MappedRow& row) {
+bool TableRead::is_below_skip_floor(const MappedRow& row) {
   const auto floor = position_.skip_floors.find(table_names_[table_index_]);
-  if (wants_all_rows_ || !read_options_.condition.empty() || floor == position_.skip_floors.end()) return false;
+  if (wants_all_rows_ || !read_options_.gap_condition.empty() || floor == position_.skip_floors.end()) return false;
   if (floor->second != kUnknownFloor && row.order_value >= floor->second) return false;
   // If a row below the floor was created after the floor was set, the keys do not rise, and the floor is useless. One
   // second allows for a rounded NOW(). A time in the future only shows a wrong time zone.
-  const auto set_at = position_.skip_floor_micros.find(table_names_[table_index_]);
-  if (set_at != position_.skip_floor_micros.end() && row.created > time_of(set_at->second) + std::chrono::seconds{1} &&
-      row.created < SystemClock{}.now() + std::chrono::minutes{1})
-    throw_unfillable_gap("the log has a gap", tables_.qualified(table_names_[table_index_]), "end");
+  const auto set_at = position_.skip_floor_set_at_micros.find(table_names_[table_index_]);
+  if (set_at != position_.skip_floor_set_at_micros.end() &&
+      row.created_at > time_of(set_at->second) + std::chrono::seconds{1} &&
+      row.created_at < SystemClock{}.now() + std::chrono::minutes{1})
+    throw_unfillable_gap("the log has a gap", tables_.qualified_name(table_names_[table_index_]), "end");
   return true;
 }
 
@@ -159,15 +161,15 @@ bool TableRead::is_below_floor(const MappedRow& row) {
 // and the position has no floors, so that the first row that was read must serve as the floor.
 bool TableRead::was_read_before(RankedFingerprint row) const {
   if (!comparison_ || is_newly_followed_table_) return false;
-  if (comparison_->is_older(row)) return !read_options_.wants_existing && position_.skip_floors.empty();
+  if (comparison_->precedes_read_rows(row)) return !read_options_.wants_existing_rows && position_.skip_floors.empty();
   return !comparison_->may_be_missed(row);
 }
 
 void TableRead::emit_current_row(const RowConsumer& take) {
-  MappedRow row = table_->row_of(values_, std::nullopt, position_.generation);
-  if (is_below_floor(row) || was_read_before(row.ranked_fingerprint)) return;
-  if (row.created && *row.created < position_.not_before) return;
-  resume_token_ = encode_word(table_names_[table_index_]) + ' ' + order_.signature;
+  MappedRow row = table_->map_row(values_, std::nullopt, position_.key_generation);
+  if (is_below_skip_floor(row) || was_read_before(row.ranked_fingerprint)) return;
+  if (row.created_at && *row.created_at < position_.seek_time) return;
+  resume_token_ = encode_word(table_names_[table_index_]) + ' ' + order_.terms_hash;
   for (const Value& value : std::span(values_).last(order_.terms.size())) resume_token_ += ' ' + encode_word(value);
   ++emitted_row_count_;
   take(*table_, values_, std::move(row));

@@ -16,11 +16,12 @@ namespace waybill::logs {
 
 /// One pass over the followed tables in a consistent snapshot. Thread-confined. Throws StorageError.
 ///
-/// Each table is read by one sorted query, whose rows are streamed, so a table of any size needs little memory. place()
-/// names the last row that was passed on. It is saved in the position, so that another reader can continue after it.
+/// Each table is read by one sorted query, whose rows are streamed, so a table of any size needs little memory.
+/// resume_token() names the last row that was passed on. It is saved in the position, so that another reader can
+/// continue after it.
 ///
 /// To fill a gap without a server-side condition, the tables are read twice: first to compare them with the summary in
-/// LogPosition::seen, and then to pass on the rows of the ranges that differ.
+/// LogPosition::rows_read_summary, and then to pass on the rows of the ranges that differ.
 class TableRead {
  public:
   /// A connection that has begun its transaction, and its socket.
@@ -29,8 +30,8 @@ class TableRead {
     int socket;
   };
   struct ReadOptions {
-    std::string condition{};             ///< An SQL condition for the rows of the gap, if the server can tell them.
-    bool wants_existing{true};           ///< The source does not skip existing rows.
+    std::string gap_condition{};         ///< An SQL condition for the rows of the gap, if the server can tell them.
+    bool wants_existing_rows{true};      ///< The source does not skip existing rows.
     bool is_concurrent_with_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts.
   };
   using RowConsumer = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
@@ -49,17 +50,17 @@ class TableRead {
   [[nodiscard]] bool is_waiting() const {
     return first_fetch_.valid() && first_fetch_.wait_for(Duration{0}) == std::future_status::timeout;
   }
-  [[nodiscard]] const std::vector<std::string>& names() const noexcept { return table_names_; }
-  /// Returns the text for LogPosition::after.
-  [[nodiscard]] const std::string& place() const noexcept { return resume_token_; }
+  [[nodiscard]] const std::vector<std::string>& table_names() const noexcept { return table_names_; }
+  /// Returns the text for LogPosition::table_read_cursor.
+  [[nodiscard]] const std::string& resume_token() const noexcept { return resume_token_; }
   /// Says why the rows may not be in the order of their commits. It is empty until two rows have been passed on.
   [[nodiscard]] std::string order_warning() const { return emitted_row_count_ > 1 ? order_.order_warning : ""; }
 
  private:
   void open_table();
-  [[nodiscard]] bool is_below_floor(const MappedRow& row);
+  [[nodiscard]] bool is_below_skip_floor(const MappedRow& row);
   [[nodiscard]] bool was_read_before(RankedFingerprint row) const;
-  [[nodiscard]] std::string condition_after(std::string_view words);
+  [[nodiscard]] std::string resume_condition(std::string_view words);
   [[nodiscard]] bool fetch();
   void emit_current_row(const RowConsumer& take);
 
@@ -73,9 +74,9 @@ class TableRead {
   bool is_comparing_{false};    ///< This is the first of the two reads, which only fills comparison_.
   std::size_t table_index_{0};  ///< The index of the current table in table_names_.
   std::optional<LogTable> table_;
-  bool is_newly_followed_table_{false};  ///< The current table is in LogPosition::unread.
+  bool is_newly_followed_table_{false};  ///< The current table is in LogPosition::unread_tables.
   bool wants_all_rows_{false};           ///< All rows of the current table are wanted, not only those of a gap.
-  LogTable::Order order_;
+  LogTable::SortOrder order_;
   std::vector<std::optional<std::string>> parameters_;
   std::unique_ptr<backends::Statement> statement_;
   std::optional<backends::Query> rows_;

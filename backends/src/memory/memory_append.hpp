@@ -26,13 +26,14 @@ inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_
   if (rows.empty()) return;
   MemoryTable& table = db.table;
   const std::size_t max = db.max_events;
-  const std::size_t total = table.unsettled() + rows.size();
+  const std::size_t total = table.unsettled_count() + rows.size();
   const bool drops = db.drops_oldest && may_drop;
   const auto places = static_cast<std::size_t>(
-      drops ? backends::effective_buffer_capacity(max, table.unsettled() - table.waiting().size(), rows.size()) : max);
+      drops ? backends::effective_buffer_capacity(max, table.unsettled_count() - table.waiting().size(), rows.size())
+            : max);
   const std::size_t excess = max == 0 || total <= places ? 0 : total - places;
   if (excess != 0 && !drops)
-    throw StorageError(ErrorCode::full, "the buffer is full: it holds " + std::to_string(table.unsettled()) +
+    throw StorageError(ErrorCode::full, "the buffer is full: it holds " + std::to_string(table.unsettled_count()) +
                                             " unsettled events and may hold " + std::to_string(max) +
                                             " (max_events); deliver, cancel or raise the limit");
   for (std::unique_ptr<MemoryTable::Row>& row : rows) {

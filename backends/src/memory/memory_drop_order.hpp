@@ -18,32 +18,32 @@ class MemoryDropOrder {
 
   /// Forgets all events.
   void reset(std::vector<RoutePattern> classes) {
-    classes_ = std::move(classes);
+    class_patterns_ = std::move(classes);
     ranks_in_match_order_ =
-        classes_.empty() ? std::vector<std::size_t>{} : backends::add_default_and_rank_classes(classes_);
-    ids_ = std::vector<IdSet>(classes_.size());
+        class_patterns_.empty() ? std::vector<std::size_t>{} : backends::add_default_and_rank_classes(class_patterns_);
+    ids_by_class_ = std::vector<IdSet>(class_patterns_.size());
   }
 
-  void note(const Event& event, bool is_unfinished) {
+  void update_event(const Event& event, bool is_unfinished) {
     const std::string& name = event.topic && !event.topic->empty() ? *event.topic : event.event_type;
     for (const std::size_t rank : ranks_in_match_order_)
-      if (classes_[rank].matches(event.publish_channel, name))
-        return is_unfinished ? void(ids_[rank].insert(event.id)) : ids_[rank].erase(event.id);
+      if (class_patterns_[rank].matches(event.publish_channel, name))
+        return is_unfinished ? void(ids_by_class_[rank].insert(event.id)) : ids_by_class_[rank].erase(event.id);
   }
 
   /// Returns the next event to drop. `waiting` has the unfinished events that are not in progress, and must not be
   /// empty.
-  [[nodiscard]] EventToDrop first_of(const IdSet& waiting) const {
-    for (std::size_t rank = 0; rank < ids_.size(); ++rank)
-      for (const std::int64_t id : ids_[rank])
-        if (waiting.contains(id)) return {id, &classes_[rank]};
+  [[nodiscard]] EventToDrop next_to_drop(const IdSet& waiting) const {
+    for (std::size_t rank = 0; rank < ids_by_class_.size(); ++rank)
+      for (const std::int64_t id : ids_by_class_[rank])
+        if (waiting.contains(id)) return {id, &class_patterns_[rank]};
     return {*waiting.begin(), nullptr};
   }
 
  private:
-  std::vector<RoutePattern> classes_;
+  std::vector<RoutePattern> class_patterns_;
   std::vector<std::size_t> ranks_in_match_order_;
-  std::vector<IdSet> ids_;
+  std::vector<IdSet> ids_by_class_;
 };
 
 }  // namespace waybill

@@ -9,7 +9,8 @@
 
 namespace waybill::in_memory {
 
-[[nodiscard]] inline bool fits(const std::optional<std::string>& wanted, const std::optional<std::string>& value) {
+[[nodiscard]] inline bool matches_if_set(const std::optional<std::string>& wanted,
+                                         const std::optional<std::string>& value) {
   return !wanted || wanted == value;
 }
 
@@ -21,10 +22,13 @@ namespace waybill::in_memory {
   if (filter.dead && *filter.dead != is_dead(event)) return false;
   if (filter.due && !is_claimable(event, now)) return false;
   if (filter.lease_expired && !(event.publish_status == Status::in_progress && event.lock_until <= now)) return false;
-  return fits(filter.event_no, event.event_no) && fits(filter.aggregate_type, event.aggregate_type) &&
-         fits(filter.aggregate_id, event.aggregate_id) && fits(filter.event_type, event.event_type) &&
-         fits(filter.topic, event.topic) && fits(filter.publish_channel, event.publish_channel) &&
-         fits(filter.trace_id, event.trace_id) && (!filter.created_from || event.create_time >= *filter.created_from) &&
+  return matches_if_set(filter.event_no, event.event_no) &&
+         matches_if_set(filter.aggregate_type, event.aggregate_type) &&
+         matches_if_set(filter.aggregate_id, event.aggregate_id) &&
+         matches_if_set(filter.event_type, event.event_type) && matches_if_set(filter.topic, event.topic) &&
+         matches_if_set(filter.publish_channel, event.publish_channel) &&
+         matches_if_set(filter.trace_id, event.trace_id) &&
+         (!filter.created_from || event.create_time >= *filter.created_from) &&
          (!filter.created_until || event.create_time < *filter.created_until) &&
          (!filter.min_retry_count || event.retry_count >= *filter.min_retry_count);
 }
@@ -67,7 +71,7 @@ namespace waybill::in_memory {
                                                        std::size_t limit) {
   const MemoryTable& table = database.table;
   std::vector<std::int64_t> ids;
-  std::size_t finished = table.ids().size() - table.unsettled();  // In a queue they are at the front.
+  std::size_t finished = table.ids().size() - table.unsettled_count();  // In a queue they are at the front.
   for (auto id = table.ids().begin(); id != table.ids().end() && ids.size() < limit && finished > 0; ++id) {
     const Event& event = table.at(*id);
     if (is_final(event.publish_status)) --finished;

@@ -30,7 +30,7 @@ struct MemorySubscriptionRows {
   [[nodiscard]] bool is_event_needed(Id event) const {
     return std::any_of(subscriptions_by_id.begin(), subscriptions_by_id.end(), [&](const auto& one) {
       const auto own = deliveries.find(one.first);
-      return one.second.catching_up || !marks.contains(event) ||
+      return one.second.catching_up || !fan_out_records.contains(event) ||
              (own != deliveries.end() && (own->second.queued.contains(event) || own->second.held.contains(event)));
     });
   }
@@ -42,9 +42,9 @@ struct MemorySubscriptionRows {
 
   std::map<Id, StoredSubscription> subscriptions_by_id;
   Id last_id{0};
-  std::map<Id, std::string> marks;
+  std::map<Id, std::string> fan_out_records;
   std::map<Id, Deliveries> deliveries;
-  std::map<Id, std::map<Id, std::string>> history;  ///< The pages of each subscription.
+  std::map<Id, std::map<Id, std::string>> history_pages;  ///< The pages of each subscription.
 };
 
 }  // namespace waybill

@@ -59,7 +59,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     Ids ids;
     const auto& events = db_.table.ids();
     for (auto one = events.lower_bound(first); one != events.end() && *one <= last && ids.size() < limit; ++one)
-      if (!rows_.marks.contains(*one)) ids.push_back(*one);
+      if (!rows_.fan_out_records.contains(*one)) ids.push_back(*one);
     return ids;
   }
 
@@ -119,33 +119,33 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
   std::vector<Mark> marks(IdList events) override {
-    return find_keys<Mark>(rows_.marks, events, [](const auto& one) { return Mark{one.first, one.second}; });
+    return find_keys<Mark>(rows_.fan_out_records, events, [](const auto& one) { return Mark{one.first, one.second}; });
   }
   Ids marked(const Walk& walk) override {
-    return walk_map<Id>(rows_.marks, walk, [](const auto& one) { return one.first; });
+    return walk_map<Id>(rows_.fan_out_records, walk, [](const auto& one) { return one.first; });
   }
   void put_marks(std::span<const Mark> marks) override {
-    for (const Mark& mark : marks) rows_.marks[mark.event] = mark.takers;
+    for (const Mark& mark : marks) rows_.fan_out_records[mark.event] = mark.takers;
   }
   void erase_marks(IdList events) override {
-    for (const Id event : events) rows_.marks.erase(event);
+    for (const Id event : events) rows_.fan_out_records.erase(event);
   }
 
   bool keeps_history() override { return db_.options.attempts != 0; }
   std::vector<HistoryPage> history_pages(Id subscription, IdList numbers) override {
-    const auto pages = rows_.history.find(subscription);
-    if (pages == rows_.history.end()) return {};
+    const auto pages = rows_.history_pages.find(subscription);
+    if (pages == rows_.history_pages.end()) return {};
     return find_keys<HistoryPage>(pages->second, numbers, [](const auto& one) {
       return HistoryPage{one.first, one.second};
     });
   }
   void put_history_pages(Id subscription, std::span<const HistoryPage> pages) override {
-    for (const HistoryPage& page : pages) rows_.history[subscription][page.number] = page.text;
+    for (const HistoryPage& page : pages) rows_.history_pages[subscription][page.number] = page.text;
   }
   void erase_history_pages(Id subscription, IdList numbers) override {
-    std::map<Id, std::string>& pages = rows_.history[subscription];
+    std::map<Id, std::string>& pages = rows_.history_pages[subscription];
     for (const Id number : numbers) pages.erase(number);
-    if (pages.empty()) rows_.history.erase(subscription);
+    if (pages.empty()) rows_.history_pages.erase(subscription);
   }
 
   std::vector<Queued> queued(Id subscription, const Walk& walk) override {

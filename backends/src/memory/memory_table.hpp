@@ -31,7 +31,7 @@ class MemoryTable {
 
   void insert(std::unique_ptr<Row> row) {
     const std::int64_t id = row->event.id;
-    index(rows_.insert(id, std::move(row)));
+    update_indexes(rows_.insert(id, std::move(row)));
   }
 
   std::unique_ptr<Row> take(std::int64_t id) {
@@ -49,7 +49,7 @@ class MemoryTable {
     index_state(row->event, false);
     const bool applied = apply(row->event, input);
     if (applied) row->event.update_time = input.now;
-    index(*row);
+    update_indexes(*row);
     return applied ? &row->event : nullptr;
   }
 
@@ -59,7 +59,7 @@ class MemoryTable {
     index_state(row.event, false);
     if (due) row.event.next_retry_time = due;
     if (due || reschedule(row.event, now)) row.event.update_time = now;
-    index(row);
+    update_indexes(row);
   }
 
   /// Extends the lease, and returns false if the token no longer holds it.
@@ -70,19 +70,19 @@ class MemoryTable {
     index_state(row->event, false);
     row->event.lock_until = now + lease;
     row->event.update_time = now;
-    index(*row);
+    update_indexes(*row);
     return true;
   }
 
   /// Replaces the times of the event's lease or retry delay with those of `wait`, as after the clock was set back.
-  void restart(std::int64_t id, const Wait& wait) {
+  void restart_wait(std::int64_t id, const Wait& wait) {
     Row& row = rows_.at(id);
     Event& event = row.event;
     index_state(event, false);
     (wait.status == Status::in_progress ? event.lock_until : event.next_retry_time) = wait.end;
     event.update_time = wait.changed.value_or(event.update_time);
     event.last_publish_time = wait.claimed;
-    index(row);
+    update_indexes(row);
   }
 
   void set_claim_time(std::int64_t id, Timestamp time) { rows_.at(id).event.last_publish_time = time; }
@@ -108,7 +108,7 @@ class MemoryTable {
   [[nodiscard]] const IdSet& waiting() const { return waiting_; }
   /// Returns all unsettled events of this event's aggregate. The event itself must be unsettled.
   [[nodiscard]] const IdSet& unsettled_beside(std::int64_t id) const { return rows_.at(id).aggregate->second; }
-  [[nodiscard]] std::size_t unsettled() const { return waiting_.size() + leases_.size(); }
+  [[nodiscard]] std::size_t unsettled_count() const { return waiting_.size() + leases_.size(); }
   /// Returns the earliest time of a retry or a delayed event that is later than `time`.
   [[nodiscard]] std::optional<Timestamp> first_due_after(Timestamp time) const {
     std::optional<Timestamp> first;
@@ -120,12 +120,13 @@ class MemoryTable {
 
   void set_drop_order(std::vector<RoutePattern> classes) {
     drop_order_.reset(std::move(classes));
-    for (const std::int64_t id : ids()) drop_order_.note(at(id), !is_final(at(id).publish_status));
+    for (const std::int64_t id : ids()) drop_order_.update_event(at(id), !is_final(at(id).publish_status));
   }
   /// Returns the event that a full store drops next. At least one event must be waiting.
-  [[nodiscard]] MemoryDropOrder::EventToDrop next_to_drop() const { return drop_order_.first_of(waiting_); }
+  [[nodiscard]] MemoryDropOrder::EventToDrop next_to_drop() const { return drop_order_.next_to_drop(waiting_); }
 
-  std::optional<IdSet> changed;  ///< If it is set, it collects the ids of the rows that come, go or change their state.
+  /// If it is set, it collects the ids of the rows that come, go or change their state.
+  std::optional<IdSet> changed_ids;
 
  private:
   template <class Key>
@@ -137,14 +138,14 @@ class MemoryTable {
   }
 
   /// Call it when the row is new or has been changed.
-  void index(Row& row) {
+  void update_indexes(Row& row) {
     index_state(row.event, true);
     index_aggregate(row, !is_final(row.event.publish_status));
   }
 
   /// Adds the row to the indexes its state belongs in, or takes it out.
   void index_state(const Event& event, bool present) {
-    if (changed) changed->insert(event.id);
+    if (changed_ids) changed_ids->insert(event.id);
     switch (event.publish_status) {
       case Status::pending:
         if (event.next_retry_time)
@@ -180,7 +181,7 @@ class MemoryTable {
           .append(event.aggregate_id);  // Neither may hold a NUL.
       row.aggregate = &*unfinished_by_aggregate_.try_emplace(aggregate_key_scratch_).first;
     }
-    drop_order_.note(event, is_unsettled);
+    drop_order_.update_event(event, is_unsettled);
     auto& [key, ids] = *row.aggregate;
     set_membership(ids, event.id, is_unsettled);
     update_head_indexes(ids, event.id);

@@ -20,7 +20,7 @@ class MemoryWaits final : public backends::WaitRows {
                              : status == Status::failed    ? db_.table.retries()
                                                            : db_.table.scheduled();
     std::vector<backends::StoredWait> page;
-    for (auto next = std::make_reverse_iterator(index.lower_bound({below.end, below.id}));
+    for (auto next = std::make_reverse_iterator(index.lower_bound({below.ends_at, below.id}));
          next != index.rend() && page.size() < most; ++next) {
       const auto [end, id] = *next;
       if (end <= after) break;
@@ -32,7 +32,7 @@ class MemoryWaits final : public backends::WaitRows {
   }
 
   std::size_t restart(std::span<const backends::StoredWait> restarts) override {
-    for (const backends::StoredWait& one : restarts) db_.table.restart(one.place.id, one.wait);
+    for (const backends::StoredWait& one : restarts) db_.table.restart_wait(one.index_position.id, one.wait);
     db_.announce();
     return restarts.size();
   }

@@ -54,7 +54,7 @@ void require_usable(const TableShape& outbox) {
   const backends::DriftCheckRules rules = shape_rules({});
   std::vector<std::string> problems;
   for (const ColumnShape& wanted :
-       backends::parse_table_shape(rules.script, outbox.name, rules.has_backslash_escapes).columns) {
+       backends::parse_table_shape(rules.migrations_sql, outbox.name, rules.has_backslash_escapes).columns) {
     const ColumnShape* real = outbox.column(wanted.name);
     if (real == nullptr)
       problems.push_back(wanted.name + " is missing");

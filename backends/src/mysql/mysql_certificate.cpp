@@ -39,7 +39,7 @@ struct ConnectorOpenSslFunctions {
   void* connector = ::dlopen("libmariadb.so.3", RTLD_LAZY | RTLD_NOLOAD);
   bool has_all_functions = true;
   void* (*get_ex_data)(void*, int) = find<void*(void*, int)>("SSL_get_ex_data");
-  void* (*certificate)(void*) = find<void*(void*)>("SSL_get0_peer_certificate");
+  void* (*get_peer_certificate)(void*) = find<void*(void*)>("SSL_get0_peer_certificate");
   long (*verify_result)(void*) = find<long(void*)>("SSL_get_verify_result");
   const char* (*verify_error_string)(long) = find<const char*(long)>("X509_verify_cert_error_string");
   CheckHost* check_host = find<CheckHost>("X509_check_host");
@@ -54,7 +54,7 @@ const ConnectorOpenSslFunctions& connector_openssl_functions() {
 /// Returns nullptr if the certificate is good. A `host` of nullptr is not checked.
 const char* certificate_fault(void* ssl, const char* host) {
   const ConnectorOpenSslFunctions& openssl = connector_openssl_functions();
-  void* certificate = openssl.certificate(ssl);
+  void* certificate = openssl.get_peer_certificate(ssl);
   if (certificate == nullptr) return "the server has no certificate";
   if (const long result = openssl.verify_result(ssl); result != 0) return openssl.verify_error_string(result);
   const bool fits = host == nullptr || openssl.check_host(certificate, host, 0, 0, nullptr) == 1 ||

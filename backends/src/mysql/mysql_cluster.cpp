@@ -28,7 +28,7 @@ class ServerVariables {
     return found == values_.end() ? "" : found->second;
   }
   [[nodiscard]] bool is_on(const std::string& name) const { return text(name) == "ON"; }
-  [[nodiscard]] std::uint64_t count(const std::string& name) const {
+  [[nodiscard]] std::uint64_t number(const std::string& name) const {
     return detail::parse_number<std::uint64_t>(text(name)).value_or(0);
   }
 
@@ -36,7 +36,7 @@ class ServerVariables {
   std::map<std::string, std::string> values_;
 };
 
-Finding membership_finding(const ServerVariables& facts) {
+Finding galera_membership_finding(const ServerVariables& facts) {
   const std::string state = facts.text("wsrep_local_state_comment");
   const std::string seen = "Galera cluster '" + facts.text("wsrep_cluster_name") + "' of size " +
                            facts.text("wsrep_cluster_size") + "; this node is " + state;
@@ -44,7 +44,7 @@ Finding membership_finding(const ServerVariables& facts) {
     if (facts.text("wsrep_provider_options").find(option + " = true") != std::string::npos)
       return {Level::warning, "cluster", seen + ", and takes writes when it is cut off: those events can be lost",
               "SET GLOBAL wsrep_provider_options = '" + option + "=false', and in the server's configuration"};
-  if (facts.count("wsrep_cluster_size") == 2)
+  if (facts.number("wsrep_cluster_size") == 2)
     return {Level::warning, "cluster", seen + ": one node alone has no majority",
             "bring the third node back, or add one or an arbitrator (garbd)"};
   if (state != "Synced")
@@ -57,9 +57,9 @@ Finding membership_finding(const ServerVariables& facts) {
 /// 2 for UPDATE and DELETE, and 4 for INSERT.
 Finding sync_wait_finding(const ServerVariables& facts) {
   constexpr std::uint64_t kBeginAndInsert = 1U | 4U;
-  const std::uint64_t mask = facts.count("wsrep_sync_wait");
+  const std::uint64_t mask = facts.number("wsrep_sync_wait");
   const std::string seen = "wsrep_sync_wait is " + std::to_string(mask);
-  if ((mask & kBeginAndInsert) == kBeginAndInsert || facts.count("wsrep_cluster_size") < 2)
+  if ((mask & kBeginAndInsert) == kBeginAndInsert || facts.number("wsrep_cluster_size") < 2)
     return {Level::ok, "cluster-order", seen, {}};
   return {Level::warning, "cluster-order",
           seen + ": an event that your own session inserts can overtake one that was committed on another node",
@@ -68,19 +68,19 @@ Finding sync_wait_finding(const ServerVariables& facts) {
 
 Finding id_spacing_finding(const ServerVariables& facts) {
   if (!facts.is_on("wsrep_auto_increment_control") &&
-      facts.count("auto_increment_increment") < facts.count("wsrep_cluster_size"))
+      facts.number("auto_increment_increment") < facts.number("wsrep_cluster_size"))
     return {Level::warning, "cluster-ids", "nodes give the same ids, so their inserts roll each other back",
             "on every node, and in its configuration: SET GLOBAL wsrep_auto_increment_control = ON"};
-  if (facts.count("innodb_autoinc_lock_mode") != 2)
+  if (facts.number("innodb_autoinc_lock_mode") != 2)
     return {Level::warning, "cluster-ids", "inserts can lock the table, which Galera does not support",
             "innodb_autoinc_lock_mode = 2 in the configuration of every node; restart them in turn"};
   return {Level::ok, "cluster-ids", "each node gives ids of its own", {}};
 }
 
 // Conflicts only cost time, so no number of them is a warning.
-Finding conflict_finding(const ServerVariables& facts) {
-  const std::uint64_t conflicts = facts.count("wsrep_local_cert_failures") + facts.count("wsrep_local_bf_aborts");
-  const std::uint64_t commits = facts.count("wsrep_local_commits");
+Finding galera_conflict_finding(const ServerVariables& facts) {
+  const std::uint64_t conflicts = facts.number("wsrep_local_cert_failures") + facts.number("wsrep_local_bf_aborts");
+  const std::uint64_t commits = facts.number("wsrep_local_commits");
   return {Level::ok, "cluster-conflicts",
           "since this node's start: " + std::to_string(conflicts) + " rolled back for other nodes, " +
               std::to_string(commits) + " committed",
@@ -139,7 +139,8 @@ Finding primary_finding(const ServerVariables& facts) {
 std::vector<Finding> topology_findings(Connection& connection) {
   const ServerVariables facts(connection.statements());
   if (connection.has_other_primaries())
-    return {membership_finding(facts), sync_wait_finding(facts), id_spacing_finding(facts), conflict_finding(facts)};
+    return {galera_membership_finding(facts), sync_wait_finding(facts), id_spacing_finding(facts),
+            galera_conflict_finding(facts)};
   if (const auto source = replication_source(connection.statements())) return {replica_finding(facts, *source)};
   if (facts.is_on("log_bin") && facts.text("read_only") == "OFF") return {primary_finding(facts)};
   return {};

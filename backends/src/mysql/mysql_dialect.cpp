@@ -2,10 +2,10 @@
 // common/dialect.hpp says what each method must return. No expression may fail on any value, since that would fail the
 // statement for all rows.
 //
-// The table's alias is `t`, and in_row() gives a column's value in it. Column::collation is a whole COLLATE clause, and
-// is empty for a column that is no text. A "copy" is a column of a table of Waybill's, with the alias `c`, into which a
-// trigger copies the application's rows. sql_by_time_unit() picks one of four expressions by the magnitude of a count
-// since 1970: for seconds, milliseconds, microseconds or nanoseconds.
+// The table's alias is `t`, and column_value_sql() gives a column's value in it. Column::collation is a whole COLLATE
+// clause, and is empty for a column that is no text. A "copy" is a column of a table of Waybill's, with the alias `c`,
+// into which a trigger copies the application's rows. sql_by_time_unit() picks one of four expressions by the magnitude
+// of a count since 1970: for seconds, milliseconds, microseconds or nanoseconds.
 
 #include "mysql/mysql_dialect.hpp"
 
@@ -50,8 +50,9 @@ std::string shifted_by_zone_sql(const TimeZone& zone, const std::string& time, i
     offsets += "," + std::to_string(sign * offset / std::chrono::seconds{1});
   };
   add(TimeZone::kFirstConvertibleTime, zone.offset_at(from));
-  for (const TimeZone::Change& change : zone.changes())
-    if (change.at > from && change.at < until) add(sign < 0 ? change.at + change.after : change.at, change.after);
+  for (const TimeZone::OffsetChange& change : zone.changes())
+    if (change.at > from && change.at < until)
+      add(sign < 0 ? change.at + change.offset_after : change.at, change.offset_after);
   add(TimeZone::kEndOfConvertibleTimes, Duration{0});
   return "(" + time + " + INTERVAL ELT(INTERVAL(TO_SECONDS(" + time + ")" + bounds + ") + 1,0" + offsets + ") SECOND)";
 }
@@ -82,15 +83,15 @@ std::string json_too_deep_sql(const std::string& text) {
          ", CONCAT('count(', REPEAT('/a', 101), ')')) <=> '0') END";
 }
 
-class MysqlColumnTimes final : public backends::ServerColumnTimes {
+class MysqlTimeColumnSql final : public backends::ServerTimeColumnSql {
  public:
-  MysqlColumnTimes(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
-      : ServerColumnTimes(statements, model, facts, {.zoneless = "DATETIME", .absolute = "TIMESTAMP"}) {}
+  MysqlTimeColumnSql(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
+      : ServerTimeColumnSql(statements, model, facts, {.zoneless = "DATETIME", .zoned = "TIMESTAMP"}) {}
 
   // Returns the column's time in UTC. The test with TO_DAYS() turns a zero date into NULL.
-  std::string read(std::string_view name) const override {
+  std::string read_sql(std::string_view name) const override {
     const Column& theirs = column(name);
-    const std::string value = dialect_.in_row(theirs);
+    const std::string value = dialect_.column_value_sql(theirs);
     if (holds_epoch_numbers(theirs)) {
       const std::string count = "GREATEST(" + value + ", 0)";
       return "(TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL " +
@@ -104,7 +105,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
 
   // Parses a text as a time, or gives NULL. The text may be a count since 1970, an ISO time with an offset, or an ISO
   // time without one, which is read in the table's zone.
-  std::string read_text(const std::string& text) const override {
+  std::string parse_text_sql(const std::string& text) const override {
     const std::string count = "CAST(" + text + " AS DECIMAL(49, 9))";
     const std::string counted =
         "TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL ROUND(" +
@@ -119,7 +120,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
            " - INTERVAL " + offset + " SECOND, " + local_to_utc_sql(clock) + ") END";
   }
 
-  std::string written(std::string_view name, const std::string& value) const override {
+  std::string write_sql(std::string_view name, const std::string& value) const override {
     if (holds_epoch_numbers(column(name))) return as_epoch_count_sql(name, value);
     if (!is_zoneless(column(name))) return value;
     return zone_ ? to_local_sql(*zone_, value) : "CONVERT_TZ(" + value + ", '+00:00', " + zone_literal() + ")";
@@ -127,10 +128,10 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
 
   // Another program's UPDATE may have set update_time in a time zone that is behind. So published_time is used if it is
   // later by up to 14 hours, the largest offset of a zone.
-  std::string finished_time() const override {
-    if (!has("update_time") || !has("published_time")) return ServerColumnTimes::finished_time();
-    return "IF(TIMESTAMPDIFF(SECOND, " + read("update_time") + ", " + read("published_time") +
-           ") BETWEEN 1 AND 50400, " + read("published_time") + ", " + read("update_time") + ")";
+  std::string finished_time_sql() const override {
+    if (!has_column("update_time") || !has_column("published_time")) return ServerTimeColumnSql::finished_time_sql();
+    return "IF(TIMESTAMPDIFF(SECOND, " + read_sql("update_time") + ", " + read_sql("published_time") +
+           ") BETWEEN 1 AND 50400, " + read_sql("published_time") + ", " + read_sql("update_time") + ")";
   }
 
  private:
@@ -146,7 +147,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
       const std::string nanos = "LEAST(" + micros + ", 9223372036854775) * 1000";
       // Before 1973, only seconds can be recognised by their magnitude.
       count = "IF(" + micros + " < 100000000000000, " + seconds + ", " +
-              sql_by_time_unit(sample_of(name, in_row), {seconds, micros + " DIV 1000", micros, nanos}) + ")";
+              sql_by_time_unit(unit_sample_sql(name, in_row), {seconds, micros + " DIV 1000", micros, nanos}) + ")";
     }
     return in_row ? count : "(SELECT " + count + " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
   }
@@ -162,7 +163,7 @@ class MysqlDialect final : public backends::Dialect {
  public:
   const Traits& traits() const noexcept override {
     static constexpr Traits kTraits{
-        .now = "UTC_TIMESTAMP(6)",
+        .now_sql = "UTC_TIMESTAMP(6)",
         .null_time_sql = "CAST(NULL AS DATETIME(6))",
         .integer_type = "SIGNED",
         .invalid_row_status_sql = "5",
@@ -212,9 +213,9 @@ class MysqlDialect final : public backends::Dialect {
   std::string truncated_text_sql(const std::string& text) const override {
     return "LEFT(" + text + ", " + std::to_string(backends::kMaxDeliveryTextChars) + ")";
   }
-  std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
+  std::string fingerprint_sql(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = front;
-    for (const Column* column : columns) text += ", CRC32(" + in_row(*column) + ")";
+    for (const Column* column : columns) text += ", CRC32(" + column_value_sql(*column) + ")";
     return as_comparable_text("CONCAT_WS(' ', " + text + ")");
   }
 
@@ -226,11 +227,11 @@ class MysqlDialect final : public backends::Dialect {
   bool can_read_text_in_update(const Column& column) const override { return !may_hold_bytes(column); }
   // Invalid bytes become NULL in MySQL, and `?` in MariaDB.
   std::string valid_utf8_condition(const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     return "(CAST(" + as_comparable_text(value) + " AS BINARY) <=> " + value + ")";
   }
   std::string is_int32_condition(const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     const std::string in_range = " + 0 BETWEEN -2147483648 AND 2147483647)";
     const int bits = value_bits(column.type);
     if (bits > 31 || column.type.starts_with("bit")) return "(" + value + in_range;
@@ -240,12 +241,14 @@ class MysqlDialect final : public backends::Dialect {
   }
   // An ENUM is converted to text first, since its number would be its position.
   std::string as_int(const Column& column) const override {
-    return "CAST(" + (column.collation.empty() ? in_row(column) : as_comparable_text(in_row(column))) + " AS SIGNED)";
+    return "CAST(" +
+           (column.collation.empty() ? column_value_sql(column) : as_comparable_text(column_value_sql(column))) +
+           " AS SIGNED)";
   }
   // Sixteen bytes are shown as a UUID if they are not UTF-8, or have a byte below 0x20. Other bytes are decoded as
   // UTF-8, or else shown in hexadecimal.
   std::string as_text(const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     if (!may_hold_bytes(column)) return as_comparable_text(value);
     const std::string hex = "LOWER(HEX(" + value + "))";
     const std::string is_uuid = "(LENGTH(" + value + ") = 16 AND (NOT " + valid_utf8_condition(column) + " OR HEX(" +
@@ -259,7 +262,7 @@ class MysqlDialect final : public backends::Dialect {
   // to hexadecimal, which would double them, since no function returns more than max_allowed_packet.
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const bool is_binary = may_hold_bytes(column);
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     const std::string kind = "IF(" + value + " IS NULL, " + tag_sql_literal(RawValueTag::null) + ", " +
                              tag_sql_literal(is_binary ? RawValueTag::bytes : RawValueTag::text) + ")";
     if (is_binary) return concat_sql("CAST(" + concat_sql(front, kind) + " AS BINARY)", "COALESCE(" + value + ", '')");
@@ -282,7 +285,7 @@ class MysqlDialect final : public backends::Dialect {
     const auto unquoted = [&](const std::string& json) {
       return as_comparable_text("JSON_UNQUOTE(" + at_path(json) + ")");
     };
-    const std::string text = as_comparable_text(in_row(column));
+    const std::string text = as_comparable_text(column_value_sql(column));
     const std::string member = R"(("\Q)" + path.back().name + R"(\E"\s*:\s*)([-0-9][-+.0-9eE]*))";
     const std::string quoted_numbers =
         "REGEXP_REPLACE(" + text + ", " + hex_text_literal_sql(member) + R"(, '$1"$2"'))";
@@ -294,17 +297,17 @@ class MysqlDialect final : public backends::Dialect {
            unquoted(quoted_numbers) + ", " + unquoted(text) + ") ELSE " + unquoted(text) + " END END";
   }
   std::string stored_integer_condition(const Column& column) const override {
-    return value_bits(column.type) == 0 ? "" : in_row(column) + " IS NOT NULL";
+    return value_bits(column.type) == 0 ? "" : column_value_sql(column) + " IS NOT NULL";
   }
   std::string as_parameter(const Column& column) const override {
-    return may_hold_bytes(column) ? in_row(column) : "CAST(" + in_row(column) + " AS CHAR)";
+    return may_hold_bytes(column) ? column_value_sql(column) : "CAST(" + column_value_sql(column) + " AS CHAR)";
   }
   std::string valid_key_part_condition(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
-  std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
-                                                        const backends::TableFacts& facts) const override {
-    return std::make_unique<MysqlColumnTimes>(statements, model, facts);
+  std::unique_ptr<const backends::TimeColumnSql> make_time_column_sql(
+      backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts) const override {
+    return std::make_unique<MysqlTimeColumnSql>(statements, model, facts);
   }
-  std::string claimable_time(const std::string& due) const override { return due; }
+  std::string clamped_due_time_sql(const std::string& due) const override { return due; }
 
   // Cuts the text to the column's length, and replaces the characters that its character set may lack with `?`. Such a
   // character would be an error, and the relay would never get past that event. MariaDB fails even in CONVERT, so a
@@ -339,7 +342,7 @@ class MysqlDialect final : public backends::Dialect {
   bool is_searchable(std::string_view field, const Column& column) const override {
     return field == "event_no" && !may_hold_bytes(column);
   }
-  std::string equals_parameter(const Column* /*column*/) const override { return " = ?"; }
+  std::string equals_parameter_sql(const Column* /*column*/) const override { return " = ?"; }
   std::string bytes_parameter(std::string_view bytes) const override { return std::string(bytes); }
 
   Column copy_column_for(const Column& column, bool calculates) const override {
@@ -371,9 +374,9 @@ class MysqlDialect final : public backends::Dialect {
       const std::string name = original.collation.substr(original.collation.rfind(' ') + 1);
       value = "CONVERT(" + value + " USING " + name.substr(0, name.find('_')) + ")" + original.collation;
     }
-    return in_row(original) + " = " + value;
+    return column_value_sql(original) + " = " + value;
   }
-  std::string drop_trigger(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }
+  std::string drop_trigger_sql(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }
 };
 
 }  // namespace

@@ -16,8 +16,8 @@ using Level = Finding::Level;
 using remote::RequiredPrivileges;
 
 /// The database and the account, quoted for a GRANT.
-struct GrantNames {
-  explicit GrantNames(Statements& plain) {
+struct GrantTarget {
+  explicit GrantTarget(Statements& plain) {
     const Query names(plain.get(queries::grant_names));
     (void)names->next();
     database = names->text(0);
@@ -31,13 +31,13 @@ struct GrantNames {
 /// Returns those of the needed privileges that the account lacks, separated by commas. The catalogue does not reflect
 /// roles and wildcards. So each privilege is tested by preparing a statement that needs it, without running it. The
 /// statement's first word is the privilege's name.
-std::string lacking_rights(Statements& plain, const RequiredPrivileges& needed) {
+std::string missing_privileges(Statements& plain, const RequiredPrivileges& needed) {
   std::string lacking;
   constexpr std::string_view kMayCreate = "CREATE TABLE `{table}` (id INT)";
   for (const std::string_view text :
        {queries::may_select, queries::may_insert, queries::may_update, queries::may_delete, kMayCreate}) {
     const std::string_view right = text.substr(0, text.find(' '));
-    if (needed.rights.find(right) == std::string_view::npos) continue;
+    if (needed.privileges.find(right) == std::string_view::npos) continue;
     try {
       (void)plain.prepare(text, {{"table", needed.table}, {"column", needed.column}});
     } catch (const ServerError& error) {
@@ -75,9 +75,10 @@ Finding writability_finding(Connection& connection) {
 }
 
 Finding check_init_privileges(Statements& plain, const std::string& table, const std::string& status) {
-  const auto [database, account] = GrantNames(plain);
-  std::string lacking = lacking_rights(plain, {"waybill_note", "value", "SELECT, INSERT, UPDATE, DELETE, CREATE"});
-  if (lacking.empty()) lacking = lacking_rights(plain, {table, status, status.empty() ? "SELECT" : "SELECT, UPDATE"});
+  const auto [database, account] = GrantTarget(plain);
+  std::string lacking = missing_privileges(plain, {"waybill_note", "value", "SELECT, INSERT, UPDATE, DELETE, CREATE"});
+  if (lacking.empty())
+    lacking = missing_privileges(plain, {table, status, status.empty() ? "SELECT" : "SELECT, UPDATE"});
   if (lacking.empty())
     return {Level::ok,
             "rights",
@@ -90,16 +91,16 @@ Finding check_init_privileges(Statements& plain, const std::string& table, const
 }
 
 std::string grant_sql(Statements& plain, const std::string& rights, const std::string& table) {
-  const GrantNames names(plain);
+  const GrantTarget names(plain);
   return "GRANT " + rights + " ON " + names.database + ".`" + table + "` TO " + names.account;
 }
 
 std::vector<Finding> setup_findings(Connection& connection, backends::Table& table) {
   using backends::checked;
   Statements& plain = connection.statements();
-  const auto account = [&] { return GrantNames(plain).account; };
+  const auto account = [&] { return GrantTarget(plain).account; };
   const auto lacking_of = [&](const RequiredPrivileges& needed) {
-    const std::string rights = lacking_rights(plain, needed);
+    const std::string rights = missing_privileges(plain, needed);
     return remote::MissingPrivileges{rights, rights.empty() ? "" : grant_sql(plain, rights, needed.table)};
   };
   std::vector<Finding> findings = remote::privilege_findings(table, account, lacking_of);

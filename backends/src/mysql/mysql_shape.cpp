@@ -46,11 +46,11 @@ std::string_view base_type_name(std::string_view type) { return type.substr(0, t
 // fraction. The TEXT types count bytes, up to four per character. JSON ranks below LONGTEXT because it rounds numbers.
 TypeCapacity type_kind_and_size(std::string_view type) {
   using enum TypeKind;
-  constexpr std::array<std::pair<std::string_view, TypeCapacity>, 10> kFixed{{{"tinyint", {whole, 8}},
-                                                                              {"smallint", {whole, 16}},
-                                                                              {"mediumint", {whole, 24}},
-                                                                              {"int", {whole, 32}},
-                                                                              {"bigint", {whole, 64}},
+  constexpr std::array<std::pair<std::string_view, TypeCapacity>, 10> kFixed{{{"tinyint", {integer, 8}},
+                                                                              {"smallint", {integer, 16}},
+                                                                              {"mediumint", {integer, 24}},
+                                                                              {"int", {integer, 32}},
+                                                                              {"bigint", {integer, 64}},
                                                                               {"tinytext", {text, 63}},
                                                                               {"text", {text, 16383}},
                                                                               {"mediumtext", {text, 4194303}},
@@ -74,7 +74,7 @@ std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted
   if (needed.kind == TypeKind::time)
     return is.kind == TypeKind::time || base == "timestamp" || base == "date" ? wanted.type : "";
   // Hibernate maps a Boolean to BIT. An ENUM can't be converted, as its values would become their positions.
-  if (needed.kind == TypeKind::whole) return is.kind == TypeKind::whole || real.type == "bit(1)" ? wanted.type : "";
+  if (needed.kind == TypeKind::integer) return is.kind == TypeKind::integer || real.type == "bit(1)" ? wanted.type : "";
   // The existing values may not be valid JSON, and must stay as they are.
   if (wanted.type == "json" || base.ends_with("blob")) return "longtext";
   // CHAR drops trailing blanks, and BINARY is not compared as text.
@@ -97,7 +97,8 @@ backends::TableShape read_table_shape(Statements& statements, const std::string&
   const Query row(*show);
   backends::TableShape shape = backends::parse_table_shape(row->next() ? row->text(1) : "", table, true);
   const std::string& options = shape.options;
-  shape.last_id = static_cast<std::int64_t>(std::max<std::uint64_t>(number_after(options, "auto_increment="), 1) - 1);
+  shape.last_assigned_id =
+      static_cast<std::int64_t>(std::max<std::uint64_t>(number_after(options, "auto_increment="), 1) - 1);
   std::string of_table;
   for (const std::string_view mark : {"charset=", "collate="})
     if (const std::size_t at = options.find(mark); at != std::string::npos)
@@ -119,7 +120,7 @@ std::string column_definition_sql(const ColumnShape& column) {
   text += column.not_null ? " NOT NULL" : " NULL";
   if (!column.default_value.empty()) text += " DEFAULT " + column.default_value;
   return text + (column.on_update.empty() ? "" : " " + column.on_update) +
-         (column.auto_increment ? " AUTO_INCREMENT" : "") + column.rest;
+         (column.auto_increment ? " AUTO_INCREMENT" : "") + column.ignored_clauses;
 }
 
 }  // namespace
@@ -150,34 +151,34 @@ bool is_binary_collation(std::string_view collation) {
 }
 
 backends::DriftCheckRules shape_rules(const MysqlOptions& options) {
-  return {.script = replaced_everywhere(current_schema(options), kBinaryCollation.as_versioned_comments(),
-                                        kBinaryCollationAlias),
+  return {.migrations_sql = replaced_everywhere(current_schema(options), kBinaryCollation.as_versioned_comments(),
+                                                kBinaryCollationAlias),
           .has_backslash_escapes = true,
           .read = read_table_shape,
           .type_holding_both = repaired_type_for,
           .required_collation = repaired_collation_for,
-          .cause = "Hibernate's ddl-auto=update and GORM's AutoMigrate do that to a table that an entity maps",
+          .likely_cause = "Hibernate's ddl-auto=update and GORM's AutoMigrate do that to a table that an entity maps",
           .leaves_user_outbox_as_is = !options.convert};
 }
 
 void mend_table(Statements& statements, const backends::TableDrift& drift) {
-  const std::string& table = drift.real.name;
+  const std::string& table = drift.actual.name;
   const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "repair " + table); };
   std::vector<std::string> changes;
   for (const backends::ColumnDrift& column : drift.columns) {
     const ColumnShape& repaired = column.repaired;
-    if (column.nulls.count != 0) {
+    if (column.null_rows.count != 0) {
       // The default is set first, or running writers would add more such rows before the table is altered.
       if (!repaired.default_value.starts_with('('))
         run("ALTER TABLE " + table + " ALTER `" + repaired.name + "` SET DEFAULT " + repaired.default_value);
       run("UPDATE " + table + " SET `" + repaired.name + "` = " + repaired.default_value + " WHERE `" + repaired.name +
           "` IS NULL");
     }
-    changes.push_back((column.real ? "MODIFY " : "ADD ") + column_definition_sql(repaired));
-    if (repaired.name == "id" && drift.real.primary_key.empty()) changes.push_back("ADD PRIMARY KEY (id)");
+    changes.push_back((column.actual ? "MODIFY " : "ADD ") + column_definition_sql(repaired));
+    if (repaired.name == "id" && drift.actual.primary_key.empty()) changes.push_back("ADD PRIMARY KEY (id)");
   }
   for (const backends::KeyDrift& key : drift.keys)
-    changes.push_back("DROP KEY " + key.wanted.name + ", ADD " + key.wanted.text);
+    changes.push_back("DROP KEY " + key.expected.name + ", ADD " + key.expected.definition);
   if (drift.reusable_archived_id != 0)
     changes.push_back("AUTO_INCREMENT = " + std::to_string(static_cast<std::uint64_t>(drift.reusable_archived_id) + 1));
   run("ALTER TABLE " + table + " " + backends::list_of(changes));

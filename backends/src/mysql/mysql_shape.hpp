@@ -17,7 +17,7 @@ namespace waybill::mysql {
 [[nodiscard]] bool is_binary_collation(std::string_view collation);
 
 [[nodiscard]] backends::DriftCheckRules shape_rules(const MysqlOptions& options);
-/// Implements InitRun::Steps::mend. The server refuses a change that would truncate a value.
+/// Implements InitRun::DialectSteps::mend. The server refuses a change that would truncate a value.
 void mend_table(Statements& statements, const backends::TableDrift& drift);
 
 }  // namespace waybill::mysql

@@ -35,7 +35,7 @@ class Store final : public remote::Store {
 };
 
 void create_subscription_tables(Store& store);
-[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
+[[nodiscard]] std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode mode);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);
 /// Returns the part of these findings that is about the server's settings, the user's rights and the payload's type.
 [[nodiscard]] std::vector<Finding> setup_findings(Connection& connection, backends::Table& table);

@@ -22,7 +22,7 @@ namespace {
 
 using backends::format_offset;
 
-Zone zone_or_utc(const std::string& name) { return backends::TimeZone::named(name.empty() ? "UTC" : name); }
+Zone zone_or_utc(const std::string& name) { return backends::TimeZone::find_or_throw(name.empty() ? "UTC" : name); }
 
 bool has_no_future_offset_changes(const backends::TimeZone& zone, Timestamp now) {
   return zone.changes().empty() || zone.changes().back().at < now;
@@ -30,7 +30,7 @@ bool has_no_future_offset_changes(const backends::TimeZone& zone, Timestamp now)
 
 /// Leaves out the tables that the application made, whose times are all in its own zone.
 std::vector<WaybillTimeColumn> waybill_made_time_columns(Statements& statements) {
-  std::vector<WaybillTimeColumn> times = own_times(statements);
+  std::vector<WaybillTimeColumn> times = read_time_columns(statements);
   for (const char* table :
        {"biz_outbox_event", "biz_outbox_event_archive", "biz_message_event", "biz_message_event_archive"})
     if (applications_table(statements, table))
@@ -77,7 +77,7 @@ Zone zone_of_server(Statements& statements) {
   std::string name;
   if (const Query row(statements.get(sql::mysql::session_facts)); row->next()) name = row->text(2);
   if (Zone zone = name == "SYSTEM" ? nullptr : backends::TimeZone::find(name)) return zone;
-  return backends::TimeZone::named(format_offset(server_offset(statements).value_or(Duration{0})));
+  return backends::TimeZone::find_or_throw(format_offset(server_offset(statements).value_or(Duration{0})));
 }
 
 // Converts the rows and updates the note in one transaction, so that the note always matches the rows. Returns false,
@@ -134,11 +134,11 @@ void set_time_defaults(Connection& connection, Timestamp now) {
 
 namespace {
 
-class MysqlStoreTimes final : public backends::StoreTimes {
+class MysqlStoreTimeFormat final : public backends::StoreTimeFormat {
  public:
   // Converts the tables if the URL asks for another zone than the noted one, unless the store is read-only. Any writer
   // may set the first zone, but only `init` (OpenMode::create) may change one that is noted.
-  MysqlStoreTimes(Store& store, OpenMode mode) : store_(store), is_waybill_table_(store.table().traits().archive) {
+  MysqlStoreTimeFormat(Store& store, OpenMode mode) : store_(store), is_waybill_table_(store.table().traits().archive) {
     // A user's table has a zone of its own, and leaves those of waybill as they are.
     if (!is_waybill_table_ || (!driver().event_tables_zone && mode != OpenMode::create)) return;
     const Zone asked = driver().writers_zone;
@@ -153,7 +153,7 @@ class MysqlStoreTimes final : public backends::StoreTimes {
     if (moves || mode == OpenMode::create) set_defaults(mode);
   }
 
-  std::string place() const override {
+  std::string table_identity() const override {
     const MysqlOptions& options = store_.options();
     return options.socket + options.host + ":" + std::to_string(options.port) + "/" + options.database + " " +
            (options.table ? options.table->table : "");
@@ -164,7 +164,7 @@ class MysqlStoreTimes final : public backends::StoreTimes {
                              : backends::is_zone_configured(driver(), *store_.options().table);
   }
 
-  Offsets offsets() override {
+  UtcOffsets offsets() override {
     if (!is_waybill_table_)
       return offsets_on_server(connection_statements(), *store_.options().table, store_.now_in_transaction());
     const Zone& zone = driver().event_tables_zone;
@@ -175,7 +175,7 @@ class MysqlStoreTimes final : public backends::StoreTimes {
   std::vector<Finding> findings() override {
     if (!is_waybill_table_) return {};
     const Duration offset = event_tables_zone()->offset_at(store_.now_in_transaction());
-    for (const WaybillTimeColumn& time : own_times(connection_statements())) {
+    for (const WaybillTimeColumn& time : read_time_columns(connection_statements())) {
       if (time.default_text.empty() || time.column != "create_time") continue;
       if (const Duration given = utc_offset_of_default(connection_statements(), time); given != offset)
         return {{Finding::Level::warning, "time-defaults",
@@ -241,8 +241,8 @@ class MysqlStoreTimes final : public backends::StoreTimes {
 
 }  // namespace
 
-std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode) {
-  return std::make_unique<MysqlStoreTimes>(store, mode);
+std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode mode) {
+  return std::make_unique<MysqlStoreTimeFormat>(store, mode);
 }
 
 }  // namespace waybill::mysql

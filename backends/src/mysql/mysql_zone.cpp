@@ -69,7 +69,7 @@ std::string with_rewrites(std::string sql, const ZoneRewrites& phrases) {
 
 /// A user who has rights on the events alone still sees their columns, whose defaults tell whether they are in UTC.
 void require_utc_defaults(Statements& statements) {
-  for (const WaybillTimeColumn& time : own_times(statements))
+  for (const WaybillTimeColumn& time : read_time_columns(statements))
     if (!time.default_text.empty() && utc_offset_of_default(statements, time) != Duration{0})
       throw StorageError(ErrorCode::denied,
                          "the events of this database are not in UTC, and this user may not read their zone; GRANT "
@@ -92,10 +92,10 @@ std::optional<std::string> noted_zone(Statements& statements) {
 backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestamp now, SessionWitness* witness) {
   backends::Driver driver = driver_of(mysql, witness);
   Statements in_utc(driver);
-  driver.writers_zone = TimeZone::named(asked);
+  driver.writers_zone = TimeZone::find_or_throw(asked);
   const std::optional<std::string> noted = noted_zone(in_utc);
   if (!noted && asked.empty()) require_utc_defaults(in_utc);
-  driver.event_tables_zone = noted.value_or("").empty() ? driver.writers_zone : TimeZone::named(*noted);
+  driver.event_tables_zone = noted.value_or("").empty() ? driver.writers_zone : TimeZone::find_or_throw(*noted);
   if (!driver.event_tables_zone || driver.event_tables_zone->is_utc()) return driver;
   const auto phrases = std::make_shared<const ZoneRewrites>(rewrites_for_zone(*driver.event_tables_zone, now));
   driver.prepare_in_zone = [mysql, witness, phrases, zone = driver.event_tables_zone](std::string sql) {
@@ -106,9 +106,9 @@ backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestam
 
 bool is_move(const Zone& asked, const std::string& noted, Timestamp now) {
   if (!asked) return false;
-  const Zone kept = TimeZone::named(noted.empty() ? "UTC" : noted);
+  const Zone kept = TimeZone::find_or_throw(noted.empty() ? "UTC" : noted);
   const auto differs_at = [&](Timestamp time) { return asked->offset_at(time) != kept->offset_at(time); };
-  const auto differs = [&](const TimeZone::Change& change) { return change.at > now && differs_at(change.at); };
+  const auto differs = [&](const TimeZone::OffsetChange& change) { return change.at > now && differs_at(change.at); };
   return differs_at(now) || std::any_of(asked->changes().begin(), asked->changes().end(), differs) ||
          std::any_of(kept->changes().begin(), kept->changes().end(), differs);
 }
@@ -120,7 +120,7 @@ std::string move_in_words(const std::string& noted, const TimeZone& to) {
 
 // Lists the DATETIME columns of Waybill's event tables. A column's default is kept only if it looks like Waybill's own:
 // it uses utc_timestamp(6), and has only plain characters. utc_offset_of_default() runs that text as SQL.
-std::vector<WaybillTimeColumn> own_times(Statements& statements) {
+std::vector<WaybillTimeColumn> read_time_columns(Statements& statements) {
   return rows_of(statements.get(sql::mysql::own_times), [](const Statement& row) {
     const std::string_view text = row.text(2);
     const bool is_ours =

@@ -35,7 +35,7 @@ struct WaybillTimeColumn {
   std::string column;
   std::string default_text;  ///< Empty unless it is waybill's default, which ignores the writer's session.
 };
-[[nodiscard]] std::vector<WaybillTimeColumn> own_times(Statements& statements);
+[[nodiscard]] std::vector<WaybillTimeColumn> read_time_columns(Statements& statements);
 /// Returns the UTC offset of the times that the column's default produces now.
 [[nodiscard]] Duration utc_offset_of_default(Statements& statements, const WaybillTimeColumn& time);
 

@@ -14,7 +14,8 @@ constexpr const char* kFindingName = "row-security";
 /// Returns an error if row-level security may hide rows of these tables from the role's SELECT, or with `is_for_writes`
 /// from its UPDATE or DELETE. The query returns a list of those tables (NULL if there are none), one of them, and the
 /// role.
-std::optional<Finding> hidden_rows(Statements& statements, const std::vector<std::string>& tables, bool is_for_writes) {
+std::optional<Finding> hidden_rows_finding(Statements& statements, const std::vector<std::string>& tables,
+                                           bool is_for_writes) {
   std::string names;
   for (const std::string& table : tables) names += (names.empty() ? "" : "\n") + dialect().quoted_table(table);
   const Query row(statements.get(sql::postgres::hidden_rows).add(names, is_for_writes));
@@ -38,8 +39,8 @@ std::string search_path_sql(const PostgresOptions& options, bool is_local) {
     return (is_local ? "SET LOCAL search_path = " : "SET search_path = ") + schema;
   // A name may have braces, so it is put in last.
   const std::string text =
-      render(sql::postgres::set_search_path, {{"schema", "?"}, {"local", is_local ? "true" : "false"}});
-  return backends::replaced_everywhere(text, "?", literal(schema));
+      render_sql(sql::postgres::set_search_path, {{"schema", "?"}, {"local", is_local ? "true" : "false"}});
+  return backends::replaced_everywhere(text, "?", sql_literal(schema));
 }
 
 std::vector<std::string> tables_in_use(backends::Table& table) {
@@ -50,7 +51,7 @@ std::vector<std::string> tables_in_use(backends::Table& table) {
 }
 
 void require_no_hidden_rows(Statements& statements, const std::vector<std::string>& tables, OpenMode mode) {
-  if (const std::optional<Finding> hidden = hidden_rows(statements, tables, mode != OpenMode::read_only))
+  if (const std::optional<Finding> hidden = hidden_rows_finding(statements, tables, mode != OpenMode::read_only))
     throw StorageError(ErrorCode::denied, hidden->detail + "; " + hidden->advice);
 }
 
@@ -60,8 +61,8 @@ void require_schema_version_visible(Statements& statements) {
 
 // A monitor may have privileges that it does not use, so rows that are hidden from changes alone are a warning.
 Finding row_security_finding(Statements& statements, const std::vector<std::string>& tables) {
-  if (std::optional<Finding> hidden = hidden_rows(statements, tables, false)) return std::move(*hidden);
-  std::optional<Finding> hidden = hidden_rows(statements, tables, true);
+  if (std::optional<Finding> hidden = hidden_rows_finding(statements, tables, false)) return std::move(*hidden);
+  std::optional<Finding> hidden = hidden_rows_finding(statements, tables, true);
   if (!hidden) return {Finding::Level::ok, kFindingName, "no row is hidden from this role", {}};
   hidden->level = Finding::Level::warning;
   hidden->detail += " when it changes them, so it can't run a relay";

@@ -28,14 +28,14 @@ class CopyConnection {
     (void)PQsetnonblocking(connection.handle(), 0);
   }
 
-  void begin(const std::string& sql) const { throw_if_failed(PQexec(connection.handle(), sql.c_str())); }
+  void begin_copy(const std::string& sql) const { throw_if_failed(PQexec(connection.handle(), sql.c_str())); }
   /// Returns false after the last row.
   bool read(std::string& row) const {
     char* bytes = nullptr;
     const int count = PQgetCopyData(connection.handle(), &bytes, 0);
     if (count > 0) row.assign(bytes, static_cast<std::size_t>(count) - 1);
     PQfreemem(bytes);
-    if (count <= 0) end();
+    if (count <= 0) finish_copy();
     return count > 0;
   }
   void write(std::string row) const {
@@ -44,7 +44,7 @@ class CopyConnection {
     if ((ends ? PQputCopyEnd(connection.handle(), nullptr)
               : PQputCopyData(connection.handle(), row.data(), static_cast<int>(row.size()))) != 1)
       throw lost_connection(PQerrorMessage(connection.handle()));
-    if (ends) end();
+    if (ends) finish_copy();
   }
 
   Connection connection;
@@ -54,7 +54,7 @@ class CopyConnection {
     const Result result(answer, PQclear);
     if (PQresultStatus(answer) == PGRES_FATAL_ERROR) throw error_of(answer);
   }
-  void end() const {
+  void finish_copy() const {
     while (PGresult* result = PQgetResult(connection.handle())) throw_if_failed(result);
   }
 };
@@ -118,7 +118,7 @@ BackupFacts back_up(const PostgresOptions& store, const BackupFile& file) {
     const std::string copy = "COPY " + table + " (" + std::string(about->text(0)) + ")";
     dump.write(std::string(postgres::kDumpDelete) + table + ";");
     dump.write(copy + " FROM stdin;");
-    copier.begin("COPY (SELECT " + std::string(about->text(0)) + " FROM " + table + ") TO STDOUT");
+    copier.begin_copy("COPY (SELECT " + std::string(about->text(0)) + " FROM " + table + ") TO STDOUT");
     for (std::string row; copier.read(row);) dump.write(row);
     dump.write(std::string(postgres::kCopyEndMarker));
     if (!about->is_null(1)) dump.write(std::string(about->text(1)));
@@ -152,7 +152,7 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
   bool has_forgotten_ids = false;
   (void)remote::read_dump(file.path, postgres::kDumpTitle, "PostgreSQL", [&](const std::string& line) {
     if (is_row(line)) return copier.write(line);
-    if (in_rows) return copier.begin(line);
+    if (in_rows) return copier.begin_copy(line);
     if (line.starts_with("SELECT"))  // The SELECT returns a row if the sequence was behind the backup.
       for (const std::string& raise : backends::split_at(line, "; "))
         has_forgotten_ids = first_integer(*statements.driver().prepare(raise)) || has_forgotten_ids;

@@ -28,7 +28,7 @@ struct DirectClaimResult {
 
 void refresh_scan_floors(Store& store) {
   // The rows of a user's table get into its delivery table in any order, so that has no floor.
-  if (store.table().traits().has_external_writers) store.connection().floors().refresh(store.rows());
+  if (store.table().traits().has_external_writers) store.connection().scan_floors().refresh(store.rows());
 }
 
 /// The claim must be on Waybill's own outbox (`has_external_writers`), and have no reason to skip an event: no routes,
@@ -47,7 +47,7 @@ bool can_use_direct_claim(Store& store, std::span<const Settlement> settlements,
   }
   return store.table().traits().has_external_writers && request.restriction == nullptr && !request.probe &&
          request.partitions.all() && accepts_all(request.routes) && !store.scanner().cursor().engaged() &&
-         store.refused_row_state().ids.empty() && std::all_of(settlements.begin(), settlements.end(), is_plain);
+         store.refused_row_state().skipped_ids.empty() && std::all_of(settlements.begin(), settlements.end(), is_plain);
 }
 
 /// Reads the result of `claim_new`, or returns nullopt if it has declined. Each row has an event's columns, whether the
@@ -67,7 +67,7 @@ std::optional<ClaimResult> read_claimed(Statement& claim, const ClaimRequest& re
 DirectClaimResult run_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   auto& settle = static_cast<PreparedStatement&>(store.rows().get(sql::postgres::settle_successes));
   auto& claim = static_cast<PreparedStatement&>(store.rows().get(sql::postgres::claim_new));
-  std::vector<Request*> requests;
+  std::vector<StatementRequest*> requests;
   if (!settlements.empty()) {
     std::string ids;
     for (const Settlement& one : settlements) ids += (ids.empty() ? "{" : ",") + std::to_string(one.token.id);
@@ -89,9 +89,9 @@ DirectClaimResult run_direct_claim(Store& store, std::span<const Settlement> set
     if (error.traits().breaks_connection) throw;
     return {};
   }
-  DirectClaimResult done{{}, read_claimed(claim.fetched(), request)};
+  DirectClaimResult done{{}, read_claimed(claim.use_prefetched_result(), request)};
   if (settlements.empty()) return done;
-  const std::vector<std::int64_t> ids = integers(settle.fetched());
+  const std::vector<std::int64_t> ids = integers(settle.use_prefetched_result());
   std::unordered_set<std::int64_t> applied(ids.begin(), ids.end());
   for (const Settlement& one : settlements)
     done.settled.push_back(applied.erase(one.token.id) != 0 ? SettleStatus::applied : SettleStatus::fenced);
@@ -117,7 +117,7 @@ void update_state_after_direct_claim(Store& store, const ClaimRequest& request, 
   remote::Store::StateBetweenCalls& state_between_calls = store.state_between_calls();
   state_between_calls.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
   if (result.events.empty()) return;
-  if (state_between_calls.change_tokens) state_between_calls.change_tokens->due = 0;
+  if (state_between_calls.change_tokens) state_between_calls.change_tokens->due_events_hash = 0;
   remote::detect_server_clock_change(store, result);
 }
 
@@ -128,8 +128,8 @@ DirectClaimResult try_direct_claim(Store& store, std::span<const Settlement> set
   Store::DirectClaimState& state = store.direct_claims();
   Timestamp since{};
   const auto attempt = [&] {
-    if (std::exchange(state.full_scan, request.full_scan) != request.full_scan)
-      store.connection().floors().request_full_scan();
+    if (std::exchange(state.last_full_scan_number, request.full_scan) != request.full_scan)
+      store.connection().scan_floors().request_full_scan();
     refresh_scan_floors(store);
     if (!can_use_direct_claim(store, settlements, request)) return DirectClaimResult{};
     since = std::max(state.last_claim_time, store.connection().now() - kClockTolerance);
@@ -172,10 +172,10 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
     store.connection().stop_listening();
     refresh_scan_floors(store);
     // With ordering, the list must be complete, because an event that it lacks would be overtaken.
-    if (request.most_blockers != 0) store.connection().floors().suspend();
+    if (request.most_blockers != 0) store.connection().scan_floors().suspend();
   });
   NewEvents found = remote::list_new_events(store, request);
-  store.connection().floors().apply();
+  store.connection().scan_floors().apply();
   return found;
 }
 

@@ -101,7 +101,7 @@ Connection::Connection(const PostgresOptions& options)
       handle_(connect_to(options), PQfinish),
       statements_([&] {
         backends::Driver driver = driver_of(pipeline_, session_values_);
-        driver.writers_zone = backends::TimeZone::named(options.time_zone);
+        driver.writers_zone = backends::TimeZone::find_or_throw(options.time_zone);
         return driver;
       }()),
       watched_table_(options.table ? options.table->table : "biz_outbox_event") {
@@ -120,12 +120,12 @@ Connection::Connection(const PostgresOptions& options)
 // local, and the pipeline repeats them in each transaction.
 void Connection::set_session(const PostgresOptions& options) {
   const auto planner = [](bool uses_default_planner, std::string_view local) {
-    return render(sql::postgres::set_planner, {{"scans", uses_default_planner ? "on" : "off"},
-                                               {"plans", uses_default_planner ? "custom" : "generic"},
-                                               {"local", local}});
+    return render_sql(sql::postgres::set_planner, {{"scans", uses_default_planner ? "on" : "off"},
+                                                   {"plans", uses_default_planner ? "custom" : "generic"},
+                                                   {"local", local}});
   };
-  Pipeline::Session session{options.timeout, false, {}, planner(true, "true"), planner(false, "true")};
-  pipeline_.own(session);
+  Pipeline::SessionConfig session{options.timeout, false, {}, planner(true, "true"), planner(false, "true")};
+  pipeline_.set_owned_session(session);
   // A pooler makes up the process id that it tells its clients.
   session.is_pooled = is_pooled_ = statements_.integer(sql::postgres::backend_pid) != PQbackendPID(handle());
   const auto timeout = std::chrono::ceil<milliseconds>(options.timeout);
@@ -133,20 +133,20 @@ void Connection::set_session(const PostgresOptions& options) {
   const std::string_view local = is_pooled_ ? "true" : "false";
   const std::string limit = std::to_string(timeout.count());
   std::vector settings{
-      render(sql::postgres::set_session, {{"local", local}, {"lock_wait", lock_wait}, {"timeout", limit}}),
+      render_sql(sql::postgres::set_session, {{"local", local}, {"lock_wait", lock_wait}, {"timeout", limit}}),
       planner(false, local)};
-  session_values_.schema = schema_prefix(options.schema);
+  session_values_.schema_prefix = schema_prefix(options.schema);
   if (!options.schema.empty()) settings.push_back(search_path_sql(options, is_pooled_));
   if (is_pooled_)
     session.settings = std::move(settings);
   else
     pipeline_.execute(backends::list_of(settings, ";\n"));
-  pipeline_.own(std::move(session));
+  pipeline_.set_owned_session(std::move(session));
 }
 
 void Connection::limit_transactions(std::chrono::seconds limit) {
-  pipeline_.add_setting(render(sql::postgres::limit_transactions,
-                               {{"local", is_pooled_ ? "true" : "false"}, {"seconds", std::to_string(limit.count())}}));
+  pipeline_.add_setting(render_sql(sql::postgres::limit_transactions, {{"local", is_pooled_ ? "true" : "false"},
+                                                                       {"seconds", std::to_string(limit.count())}}));
 }
 
 void Connection::require_claimable_columns(Statements& rows) {

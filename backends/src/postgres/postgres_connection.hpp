@@ -22,7 +22,7 @@ class Connection final : public remote::Connection {
 
   [[nodiscard]] PGconn* handle() const noexcept { return handle_.get(); }
   [[nodiscard]] Pipeline& pipeline() noexcept { return pipeline_; }
-  [[nodiscard]] ClaimScanFloors& floors() noexcept { return scan_floors_; }
+  [[nodiscard]] ClaimScanFloors& scan_floors() noexcept { return scan_floors_; }
   /// Returns true behind a pooler, where nothing may be left in the session.
   [[nodiscard]] bool is_pooled() const noexcept { return is_pooled_; }
   /// Throws StorageError `schema` unless claims can read the columns of biz_outbox_event. It looks once, because the

@@ -15,7 +15,7 @@ namespace waybill::postgres {
 namespace {
 
 // An outdated function is not reported as a warning, so that `doctor` still succeeds on a store of an earlier release.
-Finding function_finding(Statements& statements) {
+Finding append_function_finding(Statements& statements) {
   Finding finding = run_server_side_check(statements, "function");
   if (finding.level != Finding::Level::warning) return finding;
   return {Finding::Level::ok, finding.name, finding.detail + "; " + finding.advice, {}};
@@ -37,7 +37,7 @@ std::vector<Finding> role_findings(Store& store) {
   const auto role = [&] { return first_text(plain.get(sql::postgres::role_name)).value_or(""); };
   const auto lacking_of = [&](const remote::RequiredPrivileges& needed) -> remote::MissingPrivileges {
     const std::string table = plain.driver().dialect->quoted_table(unquoted(needed.table));
-    const Query row(plain.get(sql::postgres::lacking_rights).add(table, needed.rights));
+    const Query row(plain.get(sql::postgres::lacking_rights).add(table, needed.privileges));
     if (!row->next()) return {};
     return {std::string(row->text(0)), std::string(row->text(1))};
   };
@@ -77,7 +77,7 @@ std::vector<Finding> findings_of(Store& store) {
       run_server_side_check(plain, "server"),
       schema_finding(rows),
       checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
-      function_finding(plain),
+      append_function_finding(plain),
       checked("clock", [&] { return backends::server_clock_finding(store.connection().now()); }),
       checked("leases", [&] { return lease_finding(rows, rows.get(sql::postgres::count_expired)); }),
       run_server_side_check(plain, "snapshot"),

@@ -8,9 +8,9 @@
 // waybill_utf8() and waybill_json() are defined in sql/postgres/queries/adopted.sql, and return NULL for input that is
 // not UTF-8 or not JSON. Column::type has the names that the query `table_columns` reports.
 //
-// The table's alias is `t`, and in_row() gives a column's value in it. A "copy" is a column of a table of Waybill's,
-// with the alias `c`, into which a trigger copies the application's rows. sql_by_time_unit() picks one of four
-// expressions by the magnitude of a count since 1970: for seconds, milliseconds, microseconds or nanoseconds.
+// The table's alias is `t`, and column_value_sql() gives a column's value in it. A "copy" is a column of a table of
+// Waybill's, with the alias `c`, into which a trigger copies the application's rows. sql_by_time_unit() picks one of
+// four expressions by the magnitude of a count since 1970: for seconds, milliseconds, microseconds or nanoseconds.
 
 #include "postgres/postgres_dialect.hpp"
 
@@ -26,10 +26,10 @@ using backends::RawValueTag;
 using backends::TableFacts;
 using backends::tag_sql_literal;
 
-class PostgresColumnTimes final : public backends::ServerColumnTimes {
+class PostgresTimeColumnSql final : public backends::ServerTimeColumnSql {
  public:
-  PostgresColumnTimes(backends::Statements& statements, const TableModel& model, const TableFacts& facts)
-      : ServerColumnTimes(statements, model, facts, {.zoneless = "TIMESTAMP", .absolute = "TIMESTAMPTZ"}) {
+  PostgresTimeColumnSql(backends::Statements& statements, const TableModel& model, const TableFacts& facts)
+      : ServerTimeColumnSql(statements, model, facts, {.zoneless = "TIMESTAMP", .zoned = "TIMESTAMPTZ"}) {
     if (!needs_zone()) return;
     const std::string name = zone_ ? zone_->name() : server_zone_;
     // PostgreSQL reads an offset in a text by the POSIX rule, where + is west of UTC. An INTERVAL has the usual sign.
@@ -42,8 +42,8 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
   }
 
   // Times beyond the years 1 to 9999, such as `infinity`, become the nearest time within them.
-  std::string read(std::string_view name) const override {
-    const std::string value = dialect_.in_row(column(name));
+  std::string read_sql(std::string_view name) const override {
+    const std::string value = dialect_.column_value_sql(column(name));
     if (holds_epoch_numbers(column(name))) {
       const std::string count = "CAST(" + value + " AS bigint)";
       return "(TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * CASE WHEN " + value + " < 0 THEN 0 ELSE " +
@@ -58,7 +58,7 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
 
   // Parses a text as a time, or gives NULL. The text may be a count since 1970, whose unit follows from its magnitude,
   // an ISO time with an offset, or an ISO time without one, which is read in the table's zone.
-  std::string read_text(const std::string& text) const override {
+  std::string parse_text_sql(const std::string& text) const override {
     const std::string count = "CAST(waybill_text AS numeric)";
     const std::string counted =
         "TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * round(" +
@@ -72,17 +72,18 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
 
   // Converts a time to what the column stores. A bigint column gets a count since 1970 in the unit of a sample of the
   // table's times, and a smaller integer column gets seconds.
-  std::string written(std::string_view name, const std::string& value) const override {
+  std::string write_sql(std::string_view name, const std::string& value) const override {
     const std::string time = "CAST(" + value + " AS timestamptz)";
     if (!holds_epoch_numbers(column(name))) return is_zoneless(column(name)) ? time + at_time_zone_clause_ : time;
     const std::string seconds = "GREATEST(waybill_micros / 1000000, 0)";
     std::string count = "LEAST(" + seconds + ", 2147483647)";
     // Before 1973, only seconds can be recognised by their magnitude.
     if (column(name).type == "bigint")
-      count = "CASE WHEN waybill_micros < 100000000000000 THEN " + seconds + " ELSE " +
-              sql_by_time_unit(sample_of(name, value != "?"), {seconds, "waybill_micros / 1000", "waybill_micros",
-                                                               "LEAST(waybill_micros, 9223372036854775) * 1000"}) +
-              " END";
+      count =
+          "CASE WHEN waybill_micros < 100000000000000 THEN " + seconds + " ELSE " +
+          sql_by_time_unit(unit_sample_sql(name, value != "?"), {seconds, "waybill_micros / 1000", "waybill_micros",
+                                                                 "LEAST(waybill_micros, 9223372036854775) * 1000"}) +
+          " END";
     return "(SELECT " + count + " FROM CAST(EXTRACT(epoch FROM " + time +
            ") * 1000000 AS bigint) AS waybill_micros WHERE waybill_micros IS NOT NULL)";
   }
@@ -95,7 +96,7 @@ class PostgresDialect final : public backends::Dialect {
  public:
   const Traits& traits() const noexcept override {
     static constexpr Traits kTraits{
-        .now = "$now",
+        .now_sql = "$now",
         .null_time_sql = "CAST(NULL AS timestamptz)",
         .integer_type = "bigint",
         .invalid_row_status_sql = "5",
@@ -163,9 +164,9 @@ class PostgresDialect final : public backends::Dialect {
   std::string truncated_text_sql(const std::string& text) const override {
     return "left(" + text + ", " + std::to_string(backends::kMaxDeliveryTextChars) + ")";
   }
-  std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
+  std::string fingerprint_sql(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = "concat_ws(' ', " + front;
-    for (const Column* column : columns) text += ", hashtext(" + text_of(in_row(*column)) + ")";
+    for (const Column* column : columns) text += ", hashtext(" + text_of(column_value_sql(*column)) + ")";
     return text + ")";
   }
 
@@ -175,27 +176,29 @@ class PostgresDialect final : public backends::Dialect {
   }
   bool can_read_text_in_update(const Column& /*column*/) const override { return true; }
   std::string valid_utf8_condition(const Column& column) const override {
-    return "(" + in_row(column) + " IS NULL OR " + as_utf8_or_null_sql(column) + " IS NOT NULL)";
+    return "(" + column_value_sql(column) + " IS NULL OR " + as_utf8_or_null_sql(column) + " IS NOT NULL)";
   }
   // The text must look like a whole number before it is cast, and its range is then checked as a numeric.
   std::string is_int32_condition(const Column& column) const override {
     if (column.type == "integer" || column.type == "smallint") return {};
     if (column.type == "bool") return "(" + as_int(column) + " IN (0, 1))";
-    const std::string text = text_of(in_row(column));
+    const std::string text = text_of(column_value_sql(column));
     return "CASE WHEN " + text + " ~ '^ *[-+]?[0-9]+([.]0*)? *$' AND length(" + text + ") < 100 THEN CAST(" + text +
            " AS numeric) BETWEEN -2147483648 AND 2147483647 WHEN " + text + " IS NOT NULL THEN false END";
   }
   std::string as_int(const Column& column) const override {
-    return "CAST(" + (column.type == "bool" ? in_row(column) : "CAST(" + text_of(in_row(column)) + " AS numeric)") +
+    return "CAST(" +
+           (column.type == "bool" ? column_value_sql(column)
+                                  : "CAST(" + text_of(column_value_sql(column)) + " AS numeric)") +
            " AS integer)";
   }
   // Sixteen bytes are shown as a UUID if they are not UTF-8, or have a byte below 0x20. Other bytes are decoded as
   // UTF-8, or else shown in hexadecimal.
   std::string as_text(const Column& column) const override {
-    if (!may_hold_bytes(column)) return text_of(in_row(column));
-    const std::string hex = "encode(" + in_row(column) + ", 'hex')";
-    return text_of("CASE WHEN length(" + in_row(column) + ") = 16 AND (NOT " + valid_utf8_condition(column) + " OR " +
-                   hex + " ~ '^(..)*[01]') THEN CAST(CAST(" + hex + " AS uuid) AS text) ELSE COALESCE(" +
+    if (!may_hold_bytes(column)) return text_of(column_value_sql(column));
+    const std::string hex = "encode(" + column_value_sql(column) + ", 'hex')";
+    return text_of("CASE WHEN length(" + column_value_sql(column) + ") = 16 AND (NOT " + valid_utf8_condition(column) +
+                   " OR " + hex + " ~ '^(..)*[01]') THEN CAST(CAST(" + hex + " AS uuid) AS text) ELSE COALESCE(" +
                    as_utf8_or_null_sql(column) + ", '0x' || " + hex + ") END");
   }
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
@@ -204,9 +207,9 @@ class PostgresDialect final : public backends::Dialect {
     };
     // A migration may make the column binary while a relay is running.
     const std::string value = may_hold_bytes(column)
-                                  ? in_hex(in_row(column))
-                                  : in_hex(bytea_or_null_sql(in_row(column))) + ", " +
-                                        tag_sql_literal(RawValueTag::text) + " || " + text_of(in_row(column));
+                                  ? in_hex(column_value_sql(column))
+                                  : in_hex(bytea_or_null_sql(column_value_sql(column))) + ", " +
+                                        tag_sql_literal(RawValueTag::text) + " || " + text_of(column_value_sql(column));
     return front + " || COALESCE(" + value + ", " + tag_sql_literal(RawValueTag::null) + ")";
   }
   // Returns the string at the path without its quotes, or the JSON of any other value, or NULL for `null`.
@@ -236,15 +239,16 @@ class PostgresDialect final : public backends::Dialect {
            json + " AS waybill_part OFFSET 0) AS waybill_found)";
   }
   std::string stored_integer_condition(const Column& column) const override {
-    return is_integer(column) ? in_row(column) + " IS NOT NULL" : "";
+    return is_integer(column) ? column_value_sql(column) + " IS NOT NULL" : "";
   }
-  std::string as_parameter(const Column& column) const override { return text_of(in_row(column)); }
+  std::string as_parameter(const Column& column) const override { return text_of(column_value_sql(column)); }
   std::string valid_key_part_condition(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
-  std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
-                                                        const TableFacts& facts) const override {
-    return std::make_unique<PostgresColumnTimes>(statements, model, facts);
+  std::unique_ptr<const backends::TimeColumnSql> make_time_column_sql(backends::Statements& statements,
+                                                                      const TableModel& model,
+                                                                      const TableFacts& facts) const override {
+    return std::make_unique<PostgresTimeColumnSql>(statements, model, facts);
   }
-  std::string claimable_time(const std::string& due) const override { return due; }
+  std::string clamped_due_time_sql(const std::string& due) const override { return due; }
 
   std::string fit_text_to_column_sql(const Column& column, const std::string& value) const override {
     return "left(" + value + ", " + std::to_string(column.max_chars) + ")";
@@ -269,7 +273,7 @@ class PostgresDialect final : public backends::Dialect {
     return field == "event_no" && is_text(column);
   }
   // A text that is no value of the column's type must find nothing, and not fail.
-  std::string equals_parameter(const Column* column) const override {
+  std::string equals_parameter_sql(const Column* column) const override {
     if (column == nullptr || is_text(*column) || may_hold_bytes(*column)) return " = ?";
     const std::string asked = " FROM CAST(? AS text) AS asked WHERE ";
     if (column->type == "uuid")
@@ -308,17 +312,17 @@ class PostgresDialect final : public backends::Dialect {
   std::string matches_copy_condition(const Column& original, const Column& copy) const override {
     const std::string value = "c." + quoted(copy.name);
     if (copy.type == original.type || (is_integer(copy) && is_integer(original)))
-      return in_row(original) + " = " + value;
+      return column_value_sql(original) + " = " + value;
     const std::string text = may_hold_bytes(copy) ? "waybill_utf8(" + value + ")" : "CAST(" + value + " AS text)";
-    if (may_hold_bytes(original)) return in_row(original) + " = convert_to(" + text + ", 'UTF8')";
+    if (may_hold_bytes(original)) return column_value_sql(original) + " = convert_to(" + text + ", 'UTF8')";
     // The operator of the column's own type compares it, since only that can use its index.
     if (original.type == "bpchar" || original.type == "citext")
-      return in_row(original) + " = CAST(" + text + " AS " + original.definition + ")";
-    const std::string comparison = equals_parameter(&original);
+      return column_value_sql(original) + " = CAST(" + text + " AS " + original.definition + ")";
+    const std::string comparison = equals_parameter_sql(&original);
     const std::size_t place = comparison.find('?');
-    return in_row(original) + comparison.substr(0, place) + text + comparison.substr(place + 1);
+    return column_value_sql(original) + comparison.substr(0, place) + text + comparison.substr(place + 1);
   }
-  std::string drop_trigger(const std::string& name) const override {
+  std::string drop_trigger_sql(const std::string& name) const override {
     return "DROP FUNCTION " + quoted(name) + "() CASCADE";
   }
 
@@ -335,7 +339,8 @@ class PostgresDialect final : public backends::Dialect {
   }
   /// Returns the value as a text, which is NULL for bytes that are not UTF-8.
   std::string as_utf8_or_null_sql(const Column& column) const {
-    return may_hold_bytes(column) ? "waybill_utf8(" + in_row(column) + ")" : text_of(in_row(column));
+    return may_hold_bytes(column) ? "waybill_utf8(" + column_value_sql(column) + ")"
+                                  : text_of(column_value_sql(column));
   }
 };
 

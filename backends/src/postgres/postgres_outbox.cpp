@@ -18,7 +18,7 @@ class BorrowedConnection {
   BorrowedConnection(PGconn* connection, const std::string& schema)
       : connection_(connection),
         pipeline_(connection),
-        session_values_{.schema = schema_prefix(schema)},
+        session_values_{.schema_prefix = schema_prefix(schema)},
         statements_(driver_of(pipeline_, session_values_)) {
     require_utf8();
     require_current(statements_, schema.empty() ? "this database" : "the schema '" + schema + "'");

@@ -1,8 +1,8 @@
 // Implements Pipeline, which sends several statements over a libpq connection in one round trip, and reads the results.
 //
-// send() queues the statements in libpq's pipeline mode, with an entry in expected_results_ for each. finish() reads
-// the results in the same order, and then throws the first error. begin() sends nothing: BEGIN travels with the first
-// statement of the transaction.
+// send() queues the statements in libpq's pipeline mode, with an entry in expected_results_ for each. read_until_sync()
+// reads the results in the same order, and then throws the first error. begin() sends nothing: BEGIN travels with the
+// first statement of the transaction.
 //
 // session_ is set on a connection that Waybill owns. On an application's connection it is empty, and no BEGIN,
 // savepoint or setting is added.
@@ -45,7 +45,7 @@ void Pipeline::require_alive() {
 // libpq may read only half of a decrypted record of 16 KiB. The socket does not tell of the rest, and neither does
 // libpq. So an encrypted connection is read once more before it sleeps, and now and then while it does, because that
 // very read may have begun another record.
-void Pipeline::wait() {
+void Pipeline::wait_for_socket() {
   using std::chrono::steady_clock;
   const int unsent = PQflush(connection_);
   pollfd file{PQsocket(connection_), static_cast<short>(unsent == 1 ? POLLIN | POLLOUT : POLLIN), 0};
@@ -67,7 +67,7 @@ void Pipeline::wait() {
 }
 
 Result Pipeline::receive() {
-  while (PQisBusy(connection_) != 0) wait();
+  while (PQisBusy(connection_) != 0) wait_for_socket();
   Result result(PQgetResult(connection_), PQclear);
   if (PQstatus(connection_) != CONNECTION_OK) throw_lost_connection(PQerrorMessage(connection_));
   return result;
@@ -77,7 +77,7 @@ Result Pipeline::receive() {
 // - BEGIN, if a transaction is wanted and not open yet. Behind a pooler, a request outside a transaction gets one of
 //   its own, with a COMMIT, because the session's settings must be repeated in each transaction there.
 // - A savepoint, so that an error undoes only this request. A transaction first runs without any. If its caller goes on
-//   after an error has aborted it, RepeatTransaction is thrown, and the repeated transaction uses savepoints.
+//   after an error has aborted it, TransactionRetryNeeded is thrown, and the repeated transaction uses savepoints.
 // - The switch to the planner's default settings and back, for a request that asks for them.
 Pipeline::SurroundingStatements Pipeline::surrounding_statements(bool uses_default_planner) {
   if (lost_connection_error_) throw ServerError(*lost_connection_error_);
@@ -86,7 +86,7 @@ Pipeline::SurroundingStatements Pipeline::surrounding_statements(bool uses_defau
     throw StorageError(ErrorCode::invalid, "an error has aborted the transaction; roll it back" + last_failure_text_);
   if (status == PQTRANS_INERROR) {
     uses_savepoints_ = true;
-    throw remote::RepeatTransaction{};
+    throw remote::TransactionRetryNeeded{};
   }
   SurroundingStatements surrounding_statements{std::exchange(deferred_statements_, {})};
   if (!session_) return surrounding_statements;
@@ -110,27 +110,29 @@ Pipeline::SurroundingStatements Pipeline::surrounding_statements(bool uses_defau
 
 // A request is prepared under a name at its second run, so that one that runs only once leaves nothing on the server.
 // That is never done behind a pooler, or on an application's connection.
-void Pipeline::send_request(Request& request) {
+void Pipeline::send_request(StatementRequest& request) {
   std::vector<const char*> values;
-  values.reserve(request.values.size());
-  for (const std::optional<std::string>& value : request.values) values.push_back(value ? value->c_str() : nullptr);
+  values.reserve(request.parameter_values.size());
+  for (const std::optional<std::string>& value : request.parameter_values)
+    values.push_back(value ? value->c_str() : nullptr);
   const int count = static_cast<int>(values.size());
-  std::string name = request.name;
+  std::string name = request.prepared_name;
   if (std::exchange(request.was_sent, true) && name.empty() && session_ && !session_->is_pooled) {
     name = "waybill_" + std::to_string(++prepared_statement_count_);
-    if (PQsendPrepare(connection_, name.c_str(), request.sql.c_str(), count, request.types.data()) == 0)
+    if (PQsendPrepare(connection_, name.c_str(), request.sql.c_str(), count, request.parameter_types.data()) == 0)
       throw_lost_connection(PQerrorMessage(connection_));
     expected_results_.push_back({&request, name});
   }
-  const int sent = name.empty() ? PQsendQueryParams(connection_, request.sql.c_str(), count, request.types.data(),
-                                                    values.data(), nullptr, nullptr, kBinaryResultFormat)
-                                : PQsendQueryPrepared(connection_, name.c_str(), count, values.data(), nullptr, nullptr,
-                                                      kBinaryResultFormat);
+  const int sent =
+      name.empty()
+          ? PQsendQueryParams(connection_, request.sql.c_str(), count, request.parameter_types.data(), values.data(),
+                              nullptr, nullptr, kBinaryResultFormat)
+          : PQsendQueryPrepared(connection_, name.c_str(), count, values.data(), nullptr, nullptr, kBinaryResultFormat);
   if (sent == 0) throw_lost_connection(PQerrorMessage(connection_));
   expected_results_.push_back({&request});
 }
 
-void Pipeline::send(std::span<Request* const> requests, const std::string& first) {
+void Pipeline::send(std::span<StatementRequest* const> requests, const std::string& first) {
   SurroundingStatements around = surrounding_statements(requests.front()->uses_default_planner);
   if (!first.empty()) around.before.push_back(first);
   error_recovery_sql_ = std::move(around.error_recovery_sql);
@@ -144,7 +146,7 @@ void Pipeline::send(std::span<Request* const> requests, const std::string& first
   if (PQenterPipelineMode(connection_) == 0)
     throw StorageError(ErrorCode::invalid, "the connection has a result that has not been read");
   send_all(around.before);
-  for (Request* request : requests) send_request(*request);
+  for (StatementRequest* request : requests) send_request(*request);
   send_all(around.after);
   if (PQpipelineSync(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
 }
@@ -153,23 +155,24 @@ void Pipeline::store_result(Result result, const ExpectedResult& expected) {
   const ExecStatusType status = PQresultStatus(result.get());
   if (status == PGRES_FATAL_ERROR && !error_) error_ = error_of(result.get());
   if (expected.request == nullptr) return;
-  if (expected.name.empty())
+  if (expected.prepared_name.empty())
     expected.request->result = std::move(result);
   else if (status == PGRES_COMMAND_OK)
-    expected.request->name = expected.name;
+    expected.request->prepared_name = expected.prepared_name;
 }
 
 // Reads the expected results up to the rows of `streamed`, or all of them if that is null.
-void Pipeline::read_until(const Request* streamed) {
+void Pipeline::read_until(const StatementRequest* streamed) {
   for (; !expected_results_.empty(); expected_results_.pop_front()) {
-    if (streamed != nullptr && expected_results_.front().request == streamed && expected_results_.front().name.empty())
+    if (streamed != nullptr && expected_results_.front().request == streamed &&
+        expected_results_.front().prepared_name.empty())
       return;
     while (Result result = receive()) store_result(std::move(result), expected_results_.front());
   }
 }
 
 // Rows arrive before the commit of an implicit transaction, which can still fail.
-void Pipeline::finish() {
+void Pipeline::read_until_sync() {
   read_until(nullptr);
   for (Result result = receive(); PQresultStatus(result.get()) != PGRES_PIPELINE_SYNC; result = receive())
     if (result) store_result(std::move(result), {nullptr});
@@ -197,28 +200,28 @@ void Pipeline::throw_if_failed() {
   throw ServerError(error);
 }
 
-void Pipeline::run(std::span<Request* const> requests, const std::string& first) {
+void Pipeline::run(std::span<StatementRequest* const> requests, const std::string& first) {
   send(requests, first);
-  finish();
+  read_until_sync();
 }
 
-void Pipeline::stream(Request& request) {
+void Pipeline::stream(StatementRequest& request) {
   send(std::array{&request}, {});
   read_until(&request);
   (void)PQsetSingleRowMode(connection_);  // Single-row mode fails after an error, and then there are no rows.
 }
 
-bool Pipeline::next_row(Request& request) {
+bool Pipeline::next_row(StatementRequest& request) {
   if (expected_results_.empty()) return false;
   store_result(receive(), {&request});
   if (PQresultStatus(request.result.get()) == PGRES_SINGLE_TUPLE) return true;
-  finish();
+  read_until_sync();
   return false;
 }
 
 void Pipeline::drain() noexcept {
   try {
-    if (!expected_results_.empty()) finish();
+    if (!expected_results_.empty()) read_until_sync();
   } catch (const StorageError&) {
     // The caller has the rows that it wanted. The next statement meets a broken connection or transaction.
   }

@@ -16,13 +16,13 @@ using Result = std::unique_ptr<PGresult, decltype(&PQclear)>;
 /// A statement with its parameters as text. Its results are binary, so no setting of the session changes them.
 /// Waybill's sessions turn sequential scans and some joins off, so that a plan does not depend on the table's
 /// statistics. A "report" is a statement that is exempt from that, because its SQL has the comment `report`.
-struct Request {
+struct StatementRequest {
   std::string sql{};
-  std::vector<Oid> types{};
-  std::vector<std::optional<std::string>> values{};
+  std::vector<Oid> parameter_types{};
+  std::vector<std::optional<std::string>> parameter_values{};
   bool uses_default_planner{false};  ///< A report runs with the planner's defaults.
   bool was_sent{false};
-  std::string name{};  ///< From its second run on, the server keeps it under this name.
+  std::string prepared_name{};  ///< From its second run on, the server keeps it under this name.
   Result result{nullptr, PQclear};
 };
 
@@ -32,12 +32,12 @@ struct Request {
 ///
 /// In PostgreSQL a failed statement aborts the whole transaction, but the shared code expects to go on after some
 /// errors, as it can on MySQL. To avoid a savepoint for every statement, a transaction first runs without any. If work
-/// goes on after an error, RepeatTransaction is thrown, and the repeated transaction uses savepoints.
+/// goes on after an error, TransactionRetryNeeded is thrown, and the repeated transaction uses savepoints.
 class Pipeline {
  public:
   /// The settings of a connection that Waybill owns. An application's connection has none, and is left as it is between
   /// calls.
-  struct Session {
+  struct SessionConfig {
     Duration timeout;
     bool is_pooled;                     ///< Each transaction may get another server session.
     std::vector<std::string> settings;  ///< Behind a pooler, these statements begin each transaction.
@@ -47,15 +47,15 @@ class Pipeline {
 
   explicit Pipeline(PGconn* connection) : connection_(connection) {}
   /// Declares that Waybill owns the connection, and sets or replaces its settings.
-  void own(Session session) { session_ = std::move(session); }
+  void set_owned_session(SessionConfig session) { session_ = std::move(session); }
   /// Makes a setting hold from now on, in a session that is ours. No transaction may be open.
   void add_setting(const std::string& sql) { session_->is_pooled ? session_->settings.push_back(sql) : execute(sql); }
 
   /// Runs the requests in one round trip and, outside of a transaction, as one. `first` is run before them.
-  void run(std::span<Request* const> requests, const std::string& first = {});
+  void run(std::span<StatementRequest* const> requests, const std::string& first = {});
   /// Runs the request for its rows one by one. Call next_row() until it returns false, or else drain().
-  void stream(Request& request);
-  [[nodiscard]] bool next_row(Request& request);
+  void stream(StatementRequest& request);
+  [[nodiscard]] bool next_row(StatementRequest& request);
   void drain() noexcept;
   /// Runs any number of statements without parameters.
   void execute(const std::string& sql);
@@ -65,7 +65,7 @@ class Pipeline {
     wants_transaction_ = true;
     isolation_ = isolation;
   }
-  /// Makes failed statements undo only themselves from the start, so that RepeatTransaction is never thrown.
+  /// Makes failed statements undo only themselves from the start, so that TransactionRetryNeeded is never thrown.
   void use_savepoints() noexcept { uses_savepoints_ = true; }
   void commit();
   void roll_back();
@@ -84,25 +84,25 @@ class Pipeline {
     std::string error_recovery_sql{};
   };
   struct ExpectedResult {
-    Request* request;
-    std::string name{};  ///< If it is not empty, the result is that of preparing the request under it.
+    StatementRequest* request;
+    std::string prepared_name{};  ///< If it is not empty, the result is that of preparing the request under it.
   };
 
   [[nodiscard]] SurroundingStatements surrounding_statements(bool uses_default_planner);
-  void send(std::span<Request* const> requests, const std::string& first);
-  void send_request(Request& request);
-  void read_until(const Request* streamed);
-  void finish();
+  void send(std::span<StatementRequest* const> requests, const std::string& first);
+  void send_request(StatementRequest& request);
+  void read_until(const StatementRequest* streamed);
+  void read_until_sync();
   void store_result(Result result, const ExpectedResult& expected);
   void consume_notifications() noexcept;
   void throw_if_failed();
   void run_simple(const std::string& sql);
   [[nodiscard]] Result receive();
-  void wait();
+  void wait_for_socket();
   [[noreturn]] void throw_lost_connection(const std::string& why);
 
   PGconn* connection_;
-  std::optional<Session> session_;
+  std::optional<SessionConfig> session_;
   std::vector<std::string> deferred_statements_;
   std::deque<ExpectedResult> expected_results_;
   std::string error_recovery_sql_;

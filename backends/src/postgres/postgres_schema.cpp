@@ -42,7 +42,7 @@ std::string with_unused_index_name(Statements& statements, std::string create, c
 /// waybill_append. That one gets a CREATE in front for the moment, so that a single split finds them all.
 std::vector<MissingPart> missing_parts_of_script(Statements& statements, const std::string& script) {
   std::vector<MissingPart> missing;
-  const std::string marked = backends::replaced_everywhere("\n" + render(script), "\nDO ", "\nCREATE DO ");
+  const std::string marked = backends::replaced_everywhere("\n" + render_sql(script), "\nDO ", "\nCREATE DO ");
   for (const std::string& rest : backends::split_at(marked, "\nCREATE ")) {
     if (rest.find_first_not_of('\n') == std::string::npos) continue;
     const std::string text = backends::replaced_everywhere(rest, "\nON ", " ON ");
@@ -100,7 +100,7 @@ void update_append_function(backends::InitRun& run) {
     may_renew = row->integer(3) != 0;
   }
   if (may_renew) {
-    const std::string script = render(sql::postgres::kSchema.back().text);
+    const std::string script = render_sql(sql::postgres::kSchema.back().text);
     run.change("replace", "function waybill_append", [&] {
       statements.driver().execute(script.substr(script.find("\nDO ")), "replace function waybill_append");
     });
@@ -131,13 +131,13 @@ void bring_up_to_date(backends::InitRun& run, Connection& connection, const Post
   run.bring_up_to_date(
       known_version(statements, "the database"),
       {.rules = shape_rules(), .missing = missing, .migrate = migrate, .mend = [&](const backends::TableDrift& drift) {
-         mend_table(statements, drift);
+         repair_table(statements, drift);
        }});
   update_append_function(run);
 }
 
 void lock_schema(Statements& statements) {
-  statements.driver().execute(render(sql::postgres::lock_init), "wait for another change of the schema");
+  statements.driver().execute(render_sql(sql::postgres::lock_init), "wait for another change of the schema");
 }
 
 }  // namespace
@@ -197,8 +197,8 @@ std::string postgres_schema_sql(const PostgresOptions& options) {
   const std::string delivery = delivery_tables_sql(
       driver_of(unconnected, values), "\nON CONFLICT (name) DO UPDATE SET value = excluded.value",
       options.table, [&]() -> auto& { return connection.emplace(options).statements(); });
-  text += postgres::render(postgres::full_schema_script(options.full_indexes) + postgres::insert_schema_versions_sql() +
-                           "\n" + delivery);
+  text += postgres::render_sql(postgres::full_schema_script(options.full_indexes) +
+                               postgres::insert_schema_versions_sql() + "\n" + delivery);
   return backends::spaced_out(text);
 }
 

@@ -18,7 +18,7 @@ struct Sequence {
   bool is_readable;
   std::string column;
   std::string table;
-  std::string archive;  ///< The table's archive, or the table itself if it has none.
+  std::string archive_table;  ///< The table's archive, or the table itself if it has none.
 };
 
 Sequence read_sequence(const backends::Statement& row) {
@@ -30,7 +30,7 @@ void warn_if_sequence_lags(backends::Statements& statements, const Sequence& seq
   const auto select = statements.prepare(sql::postgres::sequence_behind, {{"counter", sequence.name},
                                                                           {"counted", sequence.column},
                                                                           {"live", sequence.table},
-                                                                          {"archived", sequence.archive}});
+                                                                          {"archived", sequence.archive_table}});
   const backends::Query row(*select);
   if (!row->next()) return;
   const std::string highest = std::to_string(row->integer(1));

@@ -19,7 +19,7 @@ using backends::TableShape;
 using backends::TypeCapacity;
 using backends::TypeKind;
 
-/// The ColumnShape::rest of an enum, citext or other type whose values are sent as their text.
+/// The ColumnShape::ignored_clauses of an enum, citext or other type whose values are sent as their text.
 constexpr std::string_view kSentAsText = "text";
 constexpr std::uint64_t kUnlimitedLength = UINT64_MAX;
 
@@ -33,9 +33,9 @@ std::uint64_t declared_length(const std::string& type, std::uint64_t otherwise) 
 /// The size is the bits of an integer, the characters of a text, or the digits of a time's fraction.
 TypeCapacity type_kind_and_size(const std::string& type) {
   using enum TypeKind;
-  constexpr std::array<std::pair<std::string_view, TypeCapacity>, 8> kMeasures{{{"smallint", {whole, 16}},
-                                                                                {"integer", {whole, 32}},
-                                                                                {"bigint", {whole, 64}},
+  constexpr std::array<std::pair<std::string_view, TypeCapacity>, 8> kMeasures{{{"smallint", {integer, 16}},
+                                                                                {"integer", {integer, 32}},
+                                                                                {"bigint", {integer, 64}},
                                                                                 {"varchar", {text, kUnlimitedLength}},
                                                                                 {"text", {text, kUnlimitedLength}},
                                                                                 {"json", {json, 0}},
@@ -58,13 +58,13 @@ std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted
   if (real.type.ends_with("[]")) return "";
   const std::string_view base = base_type_name(real.type);
   if (needed.kind == TypeKind::time) return base == "timestamp" || base == "date" ? wanted.type : "";
-  if (needed.kind == TypeKind::whole) return base == "boolean" ? wanted.type : base == "numeric" ? "bigint" : "";
-  const bool has_text = real.rest == kSentAsText || is.kind == TypeKind::json || is.kind == TypeKind::whole ||
-                        base == "numeric" || base == "uuid";
+  if (needed.kind == TypeKind::integer) return base == "boolean" ? wanted.type : base == "numeric" ? "bigint" : "";
+  const bool has_text = real.ignored_clauses == kSentAsText || is.kind == TypeKind::json ||
+                        is.kind == TypeKind::integer || base == "numeric" || base == "uuid";
   if (!has_text) return "";
   // The existing values may not be valid JSON, and must stay as they are.
   if (needed.kind == TypeKind::json) return is.size == kUnlimitedLength ? real.type : "text";
-  return base == "uuid" || is.kind == TypeKind::whole ? wanted.type : "text";
+  return base == "uuid" || is.kind == TypeKind::integer ? wanted.type : "text";
 }
 
 // Any deterministic collation tells different texts apart. A column that is altered gets the intended one.
@@ -96,7 +96,7 @@ void read_columns(Statements& statements, TableShape& table) {
     if (column.default_value == "NULL") column.default_value.clear();
     column.not_null = row->integer(4) != 0;
     column.auto_increment = row->integer(5) != 0 || (column.name == "id" && !column.default_value.empty());
-    column.rest = row->integer(6) != 0 ? kSentAsText : "";
+    column.ignored_clauses = row->integer(6) != 0 ? kSentAsText : "";
     if (!row->is_null(7)) key.emplace(row->integer(7), column.name);
     table.options = row->text(8) == "p" ? "partition by" : "";
   }
@@ -110,7 +110,7 @@ std::string index_name_without_number(std::string_view index) {
 }
 
 /// `shape_keys` returns each index's name, its name as a statement must spell it, whether it is unique, and its
-/// columns, one a line. The second of these is kept in KeyShape::text, for DROP INDEX.
+/// columns, one a line. The second of these is kept in KeyShape::definition, for DROP INDEX.
 TableShape read_table_shape(Statements& statements, const std::string& name) {
   TableShape table;
   table.name = name;
@@ -118,9 +118,9 @@ TableShape read_table_shape(Statements& statements, const std::string& name) {
   for (const Query row(statements.get(sql::postgres::shape_keys).add(name)); row->next();)
     table.keys.push_back({index_name_without_number(row->text(0)), backends::split_at(unquoted(row->text(3)), "\n"),
                           row->integer(2) != 0, std::string(row->text(1))});
-  table.last_id = -1;  // The last id is unknown where writers bring their own ids.
+  table.last_assigned_id = -1;  // The last id is unknown where writers bring their own ids.
   if (const ColumnShape* id = table.column("id"); id != nullptr && id->auto_increment)
-    table.last_id = first_integer(statements.get(sql::postgres::last_drawn_id).add(name)).value_or(-1);
+    table.last_assigned_id = first_integer(statements.get(sql::postgres::last_drawn_id).add(name)).value_or(-1);
   return table;
 }
 
@@ -133,8 +133,8 @@ std::vector<std::string> alter_clauses_for(const backends::ColumnDrift& column) 
                                     : " COLLATE " + dialect().quoted(unquoted(repaired.collation));
   const std::string type = repaired.type + collation;
   const std::string with_default = repaired.default_value.empty() ? "" : " DEFAULT " + repaired.default_value;
-  if (!column.real) return {"ADD " + repaired.name + " " + type + with_default};
-  const ColumnShape& real = *column.real;
+  if (!column.actual) return {"ADD " + repaired.name + " " + type + with_default};
+  const ColumnShape& real = *column.actual;
   const std::string alter = "ALTER " + repaired.name;
   const bool is_retyped =
       repaired.type != real.type || (!real.collation.empty() && repaired.collation != real.collation);
@@ -153,24 +153,24 @@ std::vector<std::string> alter_clauses_for(const backends::ColumnDrift& column) 
 const backends::DriftCheckRules& shape_rules() {
   // The last migration has only functions and triggers.
   static const auto& rules = *new backends::DriftCheckRules{
-      .script =
-          render(std::string(sql::postgres::kSchema[0].text) + "\n" + std::string(sql::postgres::kSchema[2].text)),
+      .migrations_sql =
+          render_sql(std::string(sql::postgres::kSchema[0].text) + "\n" + std::string(sql::postgres::kSchema[2].text)),
       .has_backslash_escapes = false,
       .read = read_table_shape,
       .type_holding_both = repaired_type_for,
       .required_collation = repaired_collation_for,
-      .cause = "an ORM that manages the schema may do that to a table that an entity maps",
+      .likely_cause = "an ORM that manages the schema may do that to a table that an entity maps",
       .converts_json = false};
   return rules;
 }
 
-void mend_table(Statements& statements, const backends::TableDrift& drift) {
-  const std::string& table = drift.real.name;
+void repair_table(Statements& statements, const backends::TableDrift& drift) {
+  const std::string& table = drift.actual.name;
   const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "repair " + table); };
   const auto alter = [&](const std::vector<std::string>& changes) {
     if (!changes.empty()) run("ALTER TABLE " + table + " " + backends::list_of(changes));
   };
-  for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + drift.real.key(key.wanted.name)->text);
+  for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + drift.actual.key(key.expected.name)->definition);
   std::vector<std::string> changes;
   for (const backends::ColumnDrift& column : drift.columns)
     for (std::string& change : alter_clauses_for(column)) changes.push_back(std::move(change));
@@ -178,12 +178,12 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
   std::int64_t last_id = drift.reusable_archived_id;
   for (const backends::ColumnDrift& column : drift.columns) {
     const ColumnShape& repaired = column.repaired;
-    if (column.nulls.count != 0)
+    if (column.null_rows.count != 0)
       run("UPDATE " + table + " SET " + repaired.name + " = DEFAULT WHERE " + repaired.name + " IS NULL");
     if (repaired.not_null) alter({"ALTER " + repaired.name + " SET NOT NULL"});
     if (repaired.name != "id") continue;
-    if (drift.real.primary_key.empty()) alter({"ADD PRIMARY KEY (id)"});
-    if (!repaired.auto_increment || column.real->auto_increment) continue;
+    if (drift.actual.primary_key.empty()) alter({"ADD PRIMARY KEY (id)"});
+    if (!repaired.auto_increment || column.actual->auto_increment) continue;
     alter({"ALTER id ADD GENERATED BY DEFAULT AS IDENTITY"});
     for (const std::string& holder : {table, table + "_archive"})
       if (has_table(statements, holder))
@@ -191,9 +191,9 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
             last_id, first_integer(*statements.prepare(sql::postgres::highest_id, {{"table", holder}})).value_or(0));
   }
   for (const backends::KeyDrift& key : drift.keys) {
-    const std::string name = first_text(statements.get(sql::postgres::free_index_name).add(key.wanted.name, table))
-                                 .value_or(key.wanted.name);
-    run(replaced_everywhere(key.wanted.text, "IF NOT EXISTS " + key.wanted.name, name));
+    const std::string name = first_text(statements.get(sql::postgres::free_index_name).add(key.expected.name, table))
+                                 .value_or(key.expected.name);
+    run(replaced_everywhere(key.expected.definition, "IF NOT EXISTS " + key.expected.name, name));
   }
   if (last_id != 0) (void)first_integer(statements.get(sql::postgres::raise_ids).add(table, last_id));
 }
@@ -202,7 +202,7 @@ void require_readable_columns(Statements& statements) {
   TableShape real;
   real.name = backends::kOutboxName;
   read_columns(statements, real);
-  for (const ColumnShape& wanted : backends::parse_table_shape(shape_rules().script, real.name).columns) {
+  for (const ColumnShape& wanted : backends::parse_table_shape(shape_rules().migrations_sql, real.name).columns) {
     const ColumnShape* column = real.column(wanted.name);
     // Bytes are sent as they are.
     if (column == nullptr || column->type == "bytea" || !repaired_type_for(*column, wanted).empty()) continue;

@@ -123,16 +123,16 @@ PreparedStatement::PreparedStatement(Pipeline& pipeline, const SessionValues& se
     return text;
   };
   (void)translate();
-  request_.sql = with_schema_prefix(translate(), session_.schema);
+  request_.sql = with_schema_prefix(translate(), session_.schema_prefix);
   request_.uses_default_planner = sql.find("/* report */") != std::string_view::npos;
-  request_.types.resize(placeholder_count_ + session_value_names_.size());
-  request_.values.resize(request_.types.size());
+  request_.parameter_types.resize(placeholder_count_ + session_value_names_.size());
+  request_.parameter_values.resize(request_.parameter_types.size());
 }
 
 void PreparedStatement::bind_next_parameter(Oid type, std::optional<std::string> value) {
-  if (const std::size_t at = added_++; at < request_.types.size()) {
-    request_.types[at] = type;
-    request_.values[at] = std::move(value);
+  if (const std::size_t at = added_++; at < request_.parameter_types.size()) {
+    request_.parameter_types[at] = type;
+    request_.parameter_values[at] = std::move(value);
   }
 }
 
@@ -158,7 +158,7 @@ Statement& PreparedStatement::add_bytes(std::string_view bytes) {
   return *this;
 }
 
-Request& PreparedStatement::request() {
+StatementRequest& PreparedStatement::request() {
   if (added_ < placeholder_count_)
     throw StorageError(ErrorCode::invalid, "a statement got fewer values than it has places for");
   added_ = placeholder_count_;
@@ -166,7 +166,7 @@ Request& PreparedStatement::request() {
     if (name == "$now")
       put(session_.clock->now());
     else if (name == "$schema")
-      put(session_.schema);
+      put(session_.schema_prefix);
     else
       put(name == "$new_floor" ? session_.new_event_id_floor : session_.unsettled_event_id_floor);
   }
@@ -180,9 +180,9 @@ std::size_t PreparedStatement::run() {
 }
 
 void PreparedStatement::open_rows() {
-  const RowSource source = std::exchange(next_row_source_, RowSource::whole);
+  const RowSource source = std::exchange(next_row_source_, RowSource::buffered);
   if (source == RowSource::streamed) pipeline_.stream(request());
-  if (source == RowSource::whole) run();
+  if (source == RowSource::buffered) run();
   is_streaming_ = source == RowSource::streamed;
   row_index_ = is_streaming_ ? 0 : -1;
 }
@@ -236,11 +236,11 @@ std::string schema_prefix(const std::string& schema) { return schema.empty() ? "
 
 std::string unquoted(std::string_view text) { return backends::replaced_everywhere(std::string(text), "\"", ""); }
 
-std::string literal(const std::string& text) {
+std::string sql_literal(const std::string& text) {
   return "E" + backends::enclosed(backends::replaced_everywhere(text, "\\", "\\\\"), '\'');
 }
 
-std::string render(std::string_view text, std::vector<backends::Substitution> more) {
+std::string render_sql(std::string_view text, std::vector<backends::Substitution> more) {
   more.insert(more.end(), kSqlSubstitutions.begin(), kSqlSubstitutions.end());
   return backends::render_sql(text, more);
 }

@@ -21,7 +21,7 @@ struct SessionValues {
   std::int64_t new_event_id_floor{kLowestId};
   std::int64_t unsettled_event_id_floor{kLowestId};
   /// `$schema`: the result of schema_prefix(). A statement puts it before the names of waybill's own tables.
-  std::string schema{};
+  std::string schema_prefix{};
 };
 
 /// One SQL statement and its current rows. Its parameters are `?` or `$1`, `$2` and so on, and values beyond the last
@@ -31,10 +31,10 @@ class PreparedStatement final : public Statement {
   PreparedStatement(Pipeline& pipeline, const SessionValues& session, std::string_view sql);
 
   /// Returns the statement with its values, for Pipeline::run().
-  [[nodiscard]] Request& request();
+  [[nodiscard]] StatementRequest& request();
   /// Makes the next Query read the result of that run.
-  Statement& fetched() {
-    next_row_source_ = RowSource::fetched;
+  Statement& use_prefetched_result() {
+    next_row_source_ = RowSource::prefetched;
     return *this;
   }
 
@@ -56,7 +56,7 @@ class PreparedStatement final : public Statement {
  private:
   /// Where the next Query gets its rows: it runs the statement and holds them all, or receives them one by one, or
   /// reads the result that the caller has already fetched with Pipeline::run().
-  enum class RowSource { whole, streamed, fetched };
+  enum class RowSource { buffered, streamed, prefetched };
 
   void put(std::nullptr_t) override { bind_next_parameter(0, std::nullopt); }
   void put(std::int64_t value) override;
@@ -77,12 +77,12 @@ class PreparedStatement final : public Statement {
 
   Pipeline& pipeline_;
   const SessionValues& session_;
-  Request request_;
+  StatementRequest request_;
   std::size_t placeholder_count_{0};
   std::vector<std::string> session_value_names_;  ///< The session's values that follow those of the caller.
   int row_index_{0};
   bool is_streaming_{false};
-  RowSource next_row_source_{RowSource::whole};
+  RowSource next_row_source_{RowSource::buffered};
   /// Holds what text() returns for the types whose binary form is not their text, by column.
   mutable std::map<int, std::string> converted_texts_;
 };
@@ -92,10 +92,10 @@ class PreparedStatement final : public Statement {
 /// Removes the quotes of names. With quote_all_identifiers, the server puts them around every name.
 [[nodiscard]] std::string unquoted(std::string_view text);
 /// Returns the text as a literal that no setting of the session changes.
-[[nodiscard]] std::string literal(const std::string& text);
+[[nodiscard]] std::string sql_literal(const std::string& text);
 /// Both must outlive the driver and its statements.
 [[nodiscard]] backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session);
 /// Fills in the names in braces that all texts of sql/postgres may use.
-[[nodiscard]] std::string render(std::string_view text, std::vector<backends::Substitution> more = {});
+[[nodiscard]] std::string render_sql(std::string_view text, std::vector<backends::Substitution> more = {});
 
 }  // namespace waybill::postgres

@@ -85,11 +85,11 @@ std::optional<remote::Part> newest_rows_subquery(const EventFilter& filter, cons
   return remote::Part{std::move(conditions), "id DESC", "list_by_index"};
 }
 
-class PostgresStoreTimes final : public backends::StoreTimes {
+class PostgresStoreTimeFormat final : public backends::StoreTimeFormat {
  public:
-  explicit PostgresStoreTimes(Store& store) : store_(store), is_waybill_table_(store.table().traits().archive) {}
+  explicit PostgresStoreTimeFormat(Store& store) : store_(store), is_waybill_table_(store.table().traits().archive) {}
 
-  [[nodiscard]] std::string place() const override {
+  [[nodiscard]] std::string table_identity() const override {
     const PostgresOptions& options = store_.options();
     return options.connection + " " + options.schema + " " + (options.table ? options.table->table : "");
   }
@@ -99,7 +99,7 @@ class PostgresStoreTimes final : public backends::StoreTimes {
     return is_waybill_table_ ||
            backends::is_zone_configured(store_.connection().statements().driver(), *store_.options().table);
   }
-  Offsets offsets() override {
+  UtcOffsets offsets() override {
     if (has_only_epoch_times()) return {Duration{0}, std::nullopt, true};
     return offsets_on_server(store_.connection().statements(), *store_.options().table, store_.now_in_transaction());
   }
@@ -135,10 +135,10 @@ void Store::check_access(std::string_view doing) {
   next_row_security_check_ = now + kRowSecurityCheckInterval;
 }
 
-void Store::start_over() {
-  remote::Store::start_over();
+void Store::reset_claim_cursors() {
+  remote::Store::reset_claim_cursors();
   const auto turn = lock_connection();
-  if (is_connected()) connection().floors().request_full_scan();
+  if (is_connected()) connection().scan_floors().request_full_scan();
 }
 
 std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filter, const Page& page,
@@ -162,8 +162,8 @@ std::string_view Store::missing_replay_index_ddl() {
   return first_integer(index) == 1 ? "" : "`waybill init --indexes full`";
 }
 
-std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode /*mode*/) {
-  return std::make_unique<PostgresStoreTimes>(store);
+std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode /*mode*/) {
+  return std::make_unique<PostgresStoreTimeFormat>(store);
 }
 
 }  // namespace waybill::postgres

@@ -19,7 +19,7 @@ class Store final : public remote::Store {
     /// The time of the newest claim. If a claim's reply is lost, its events are those that were leased later.
     Timestamp last_claim_time{};
     /// ClaimRequest::full_scan of the last claim. Another value asks for a scan from the start of the indexes.
-    std::uint64_t full_scan{0};
+    std::uint64_t last_full_scan_number{0};
   };
 
   explicit Store(const PostgresOptions& options);
@@ -28,7 +28,7 @@ class Store final : public remote::Store {
   [[nodiscard]] Connection& connection() { return static_cast<Connection&>(remote::Store::connection()); }
   [[nodiscard]] DirectClaimState& direct_claims() noexcept { return direct_claims_; }
 
-  void start_over() override;
+  void reset_claim_cursors() override;
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
   std::string_view missing_replay_index_ddl() override;
@@ -39,7 +39,7 @@ class Store final : public remote::Store {
   bool apply_rules() override;
   void check_access(std::string_view doing) override;
   void set_scans_from_index_start(bool does) override {
-    does ? connection().floors().suspend() : connection().floors().apply();
+    does ? connection().scan_floors().suspend() : connection().scan_floors().apply();
   }
 
   PostgresOptions options_;
@@ -54,7 +54,7 @@ class Store final : public remote::Store {
 /// Returns what the database lacks of the tables, indexes and functions that this table relies on.
 [[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);
 void create_subscription_tables(Store& store);
-[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
+[[nodiscard]] std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode mode);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);
 /// Adds a warning for each sequence of Waybill's tables that will give ids which are taken, or lower than older ones.
 void add_sequence_findings(Statements& statements, std::vector<Finding>& findings);

@@ -51,13 +51,13 @@ class TableWalk {
     Slice slice;
     do {
       std::vector<Event> events = store_.read("reconcile", [&] {
-        slice.last = first_integer(*prepare(kLastIdOfSliceSql, {slice.after, {}}));
+        slice.last_id = first_integer(*prepare(kLastIdOfSliceSql, {slice.after_id, {}}));
         return rows_of(with_filter(*prepare(kRowsOfSliceSql, slice)), read_event);
       });
       for (Event& event : events) event.archived = reads_archive_;
       visit(events);
-      slice.after = slice.last;
-    } while (slice.after);
+      slice.after_id = slice.last_id;
+    } while (slice.after_id);
   }
 
   /// Reads all rows with one statement, for a table whose rows have no ids of their own.
@@ -75,8 +75,8 @@ class TableWalk {
 
  private:
   struct Slice {
-    std::optional<std::int64_t> after{};
-    std::optional<std::int64_t> last{};
+    std::optional<std::int64_t> after_id{};
+    std::optional<std::int64_t> last_id{};
   };
 
   /// Prepares one of the texts above, and binds the slice's ids. For a store on another table than biz_outbox_event,
@@ -90,7 +90,7 @@ class TableWalk {
       const auto as_source = [&](const std::string& one) { return driver.dialect->quoted_table(one) + " AS t "; };
       texts.table = replaced_everywhere(texts.table, as_source(name), as_source(name + "_archive"));
     }
-    const std::string range = std::string{slice.after ? "id > ?" : "1 = 1"} + (slice.last ? " AND id <= ?" : "");
+    const std::string range = std::string{slice.after_id ? "id > ?" : "1 = 1"} + (slice.last_id ? " AND id <= ?" : "");
     auto statement =
         Statements(driver, texts)
             .prepare(text,
@@ -98,7 +98,7 @@ class TableWalk {
                       {"columns", glance_columns(texts)},
                       {"range", range},
                       {"conditions", conditions_}});
-    for (const auto& id : {slice.after, slice.last})
+    for (const auto& id : {slice.after_id, slice.last_id})
       if (id) table.add_key(*statement, *id);
     return statement;
   }

@@ -47,7 +47,7 @@ Candidates CandidateReader::read_due_timed(ClaimIndexFront::Kind kind, Timestamp
   return read(query.add(std::max(time, kFirstTime)).add_id(id).add(most));
 }
 
-Candidates CandidateReader::fresh(std::int64_t after, std::int64_t until, std::size_t most) {
+Candidates CandidateReader::read_new_events(std::int64_t after, std::int64_t until, std::size_t most) {
   if (index_front_.is_known_empty(ClaimIndexFront::Kind::fresh)) return {};
   return merge_released_events(
       read(bind_id_range(new_events_query(kCandidateColumns, "AND deleted = 0"), after, until).add(most)), after, until,
@@ -62,14 +62,14 @@ Candidates CandidateReader::read_new_event_ids(std::int64_t after, std::size_t m
   Candidates candidates;
   if (index_front_.has_all(kFresh) && (has_all || index_front_.is_known_empty(kFresh))) {
     for (const ClaimIndexFront::Entry& one : index_front_.entries)
-      if (one.kind == kFresh && one.tries == 0) candidates.push_back({.id = one.id});
+      if (one.kind == kFresh && one.retry_count == 0) candidates.push_back({.id = one.id});
     return keep_lowest_ids(std::move(candidates), most);
   }
   const auto own = static_cast<std::size_t>(std::max(std::popcount(partitions_.bits), 1));
   const std::size_t rows_read =
       has_all ? most : (most + most / 4 + kExtraRowsForPartitionSkew) * Partitions::kCount / own;
   const Query rows(
-      bind_id_range(new_events_query(has_all ? kIdColumn : kIdAndAggregateColumns, ""), after, kNoEnd).add(rows_read));
+      bind_id_range(new_events_query(has_all ? kIdColumn : kIdAndAggregateColumns, ""), after, kMaxId).add(rows_read));
   while (candidates.size() < most && rows->next())
     if (has_all || partitions_.has(rows->text(1))) candidates.push_back({.id = rows->integer(0)});
   return candidates;
@@ -86,14 +86,14 @@ Candidates CandidateReader::read_due_of_aggregate(const Candidate::AggregateKey&
 bool CandidateReader::find_released_events() {
   constexpr ClaimIndexFront::Kind kFresh = ClaimIndexFront::Kind::fresh;
   retry_counts_of_released_.clear();
-  const auto is_released = [](const ClaimIndexFront::Entry& one) { return one.kind == kFresh && one.tries != 0; };
+  const auto is_released = [](const ClaimIndexFront::Entry& one) { return one.kind == kFresh && one.retry_count != 0; };
   if (index_front_.has_all(kFresh) &&
       std::none_of(index_front_.entries.begin(), index_front_.entries.end(), is_released))
     return false;
   while (index_has_retry_count_ && retry_counts_of_released_.size() < kMaxReleasedRetryCounts) {
     const auto tries =
         first_integer(statements_.named("next_released")
-                          .add(retry_counts_of_released_.empty() ? -kNoEnd : retry_counts_of_released_.back()));
+                          .add(retry_counts_of_released_.empty() ? -kMaxId : retry_counts_of_released_.back()));
     if (!tries) break;
     retry_counts_of_released_.push_back(*tries);
   }
@@ -141,13 +141,13 @@ Statement& CandidateReader::new_events_query(std::string_view columns, std::stri
       {{"lean", columns}, {"fresh", index_has_retry_count_ ? "AND retry_count = 0" : ""}, {"kept", kept}});
 }
 
-/// Binds `id >= ? AND id <= ?`. An `after` of 0 means the lowest possible id, and an `until` of kNoEnd the highest. Ids
+/// Binds `id >= ? AND id <= ?`. An `after` of 0 means the lowest possible id, and an `until` of kMaxId the highest. Ids
 /// are signed on PostgreSQL and unsigned on MySQL, which id_before(-1, 0) tells. Either way, `lowest - 1` wraps around
 /// to the highest.
 Statement& CandidateReader::bind_id_range(Statement& query, std::int64_t after, std::int64_t until) const {
   const std::uint64_t lowest = statements_.driver().id_before(-1, 0) ? std::uint64_t{1} << 63U : 0;
   query.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));
-  return query.add_id(until == kNoEnd ? static_cast<std::int64_t>(lowest - 1) : until);
+  return query.add_id(until == kMaxId ? static_cast<std::int64_t>(lowest - 1) : until);
 }
 
 }  // namespace waybill::remote

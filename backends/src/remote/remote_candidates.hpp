@@ -19,7 +19,7 @@ namespace waybill::remote {
 struct Candidate {
   using AggregateKey = std::pair<std::string, std::string>;
   std::int64_t id;
-  std::optional<Timestamp> due{};
+  std::optional<Timestamp> due_at{};
   AggregateKey aggregate{};
   std::string publish_channel{};
   std::optional<std::string> topic{};
@@ -38,9 +38,9 @@ using Candidates = std::vector<Candidate>;
 /// A range of ids "after 0" begins at the lowest id, which may be 0 itself.
 class CandidateReader {
  public:
-  static constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
+  static constexpr std::int64_t kMaxId = std::numeric_limits<std::int64_t>::max();
 
-  /// `seed_index` says that the claim index, idx_status_retry_time, has retry_count as its third column.
+  /// `index_has_retry_count` says that the claim index, idx_status_retry_time, has retry_count as its third column.
   CandidateReader(Statements& statements, bool seed_index)
       : statements_(statements), index_has_retry_count_(seed_index) {}
 
@@ -52,7 +52,7 @@ class CandidateReader {
   [[nodiscard]] Candidates read_due_timed(ClaimIndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
                                           std::size_t most);
   /// Reads up to `most` new events whose ids are greater than `after` and at most `until`.
-  [[nodiscard]] Candidates fresh(std::int64_t after, std::int64_t until, std::size_t most);
+  [[nodiscard]] Candidates read_new_events(std::int64_t after, std::int64_t until, std::size_t most);
   /// Reads only the ids of new events in the claim's partitions, but no released ones. Some may be marked as deleted.
   [[nodiscard]] Candidates read_new_event_ids(std::int64_t after, std::size_t most);
   /// Reads those of the aggregate's first `most` pending events that are due.

@@ -90,7 +90,7 @@ void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
     std::vector<Event> locked =
         read_locked_events(statements_.named_list("lock_rows", part.size()).add_list(part).add(part.size()));
     std::erase_if(locked, [this](const Event& event) { return !takes_listed(*request_, event); });
-    take(std::move(locked));
+    write_claims(std::move(locked));
   });
 }
 
@@ -128,7 +128,7 @@ std::vector<Event> ClaimScanner::read_locked_events(Statement& scan) {
 }
 
 // The UPDATE names the rows by their primary key. A range over the claim index would lock rows that others hold.
-void ClaimScanner::take(std::vector<Event> events) {
+void ClaimScanner::write_claims(std::vector<Event> events) {
   if (events.empty()) return;
   note_written(events);
   Statement& rows = statements_.named_list("claim_rows", events.size());
@@ -153,11 +153,12 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
         candidate_reader_.read_due_timed(kind, walk.last.time, walk.last.id, constrained_, page);
     const CandidateCounts counts = claim_candidates(candidates, most, walk.passed);
     if (budget_.pass().spent()) break;
-    most -= counts.taken;
-    walk.passed += constrained_ ? counts.passed : counts.seen - counts.taken;  // Rows that others hold count too.
-    walk.at_end = counts.seen == candidates.size() && candidates.size() < page;
-    if (constrained_ && counts.seen > 0)
-      walk.last = {candidates[counts.seen - 1].due.value_or(walk.last.time), candidates[counts.seen - 1].id};
+    most -= counts.claimed;
+    // Rows that others hold count too.
+    walk.passed += constrained_ ? counts.skipped : counts.examined - counts.claimed;
+    walk.at_end = counts.examined == candidates.size() && candidates.size() < page;
+    if (constrained_ && counts.examined > 0)
+      walk.last = {candidates[counts.examined - 1].due_at.value_or(walk.last.time), candidates[counts.examined - 1].id};
   }
   return walk;
 }
@@ -214,16 +215,16 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   walk.last_id = after;
   for (std::size_t page = 0; walk.taken < most && walk.walked < kQuantum && !walk.at_end;) {
     page = next_candidate_page_size(page, most, walk.walked);
-    const Candidates candidates = candidate_reader_.fresh(walk.last_id, until, page);
+    const Candidates candidates = candidate_reader_.read_new_events(walk.last_id, until, page);
     const CandidateCounts counts = claim_candidates(candidates, most - walk.taken, walk.walked);
     if (budget_.pass().spent()) {  // Some chosen rows may be left. The next walk sees them again.
       walk.taken = most;
       break;
     }
-    walk.taken += counts.taken;
-    walk.walked += counts.passed;
-    walk.at_end = counts.seen == candidates.size() && candidates.size() < page;
-    if (counts.seen > 0) walk.last_id = candidates[counts.seen - 1].id;
+    walk.taken += counts.claimed;
+    walk.walked += counts.skipped;
+    walk.at_end = counts.examined == candidates.size() && candidates.size() < page;
+    if (counts.examined > 0) walk.last_id = candidates[counts.examined - 1].id;
   }
   return walk;
 }
@@ -236,8 +237,8 @@ std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64
   const std::size_t fit = count_fitting_byte_budget(most);
   Candidates run = candidate_reader_.read_due_of_aggregate(*aggregate, until, most);
   if (!takes_new_)
-    run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due; }), run.end());
-  const std::size_t taken = claim_candidates(run, most, 0).taken;
+    run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due_at; }), run.end());
+  const std::size_t taken = claim_candidates(run, most, 0).claimed;
   if (budget_.pass().spent() || taken == fit) return most;
   exhausted_aggregates_.insert(*aggregate);
   return taken;
@@ -263,8 +264,8 @@ ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& c
   if (request_->ordering == Ordering::aggregate) order_check_.read_unfinished_prefixes(candidates);
   std::vector<const Candidate*> chosen;
   CandidateCounts counts;
-  while (counts.seen < candidates.size() && chosen.size() < most && passed + counts.passed < kQuantum) {
-    const Candidate& one = candidates[counts.seen++];
+  while (counts.examined < candidates.size() && chosen.size() < most && passed + counts.skipped < kQuantum) {
+    const Candidate& one = candidates[counts.examined++];
     const bool open = one.is_in_own_partitions && !is_passed(one.id) &&
                       accepts(request_->routes, one.publish_channel, one.topic) &&
                       quota_.allows(one.publish_channel, one.topic, one.event_type, one.routing_key);
@@ -272,10 +273,10 @@ ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& c
       chosen.push_back(&one);
       quota_.take();
     } else {
-      ++counts.passed;
+      ++counts.skipped;
     }
   }
-  counts.taken = lock_and_claim(chosen, chosen.size());
+  counts.claimed = lock_and_claim(chosen, chosen.size());
   return counts;
 }
 
@@ -291,7 +292,7 @@ std::size_t ClaimScanner::lock_and_claim(const std::vector<const Candidate*>& ch
       read_locked_events(statements_.named_list("lock_rows", ids.size()).add_list(ids).add(most));
   if (request_->ordering == Ordering::aggregate) order_check_.drop_events_after_gaps(chosen, locked);
   const std::size_t count = locked.size();
-  take(std::move(locked));
+  write_claims(std::move(locked));
   return count;
 }
 

@@ -36,7 +36,7 @@ namespace waybill::remote {
 /// other partitions are skipped like blocked ones, so that a partition that lags costs the others little.
 class ClaimScanner final : public backends::ClaimPasses {
  public:
-  /// `seed_index` says that the claim index has retry_count as its third column.
+  /// `index_has_retry_count` says that the claim index has retry_count as its third column.
   ClaimScanner(Connection& connection, backends::Table& table, bool seed_index);
 
   /// Claims events. Queries whose answer `front` already has are skipped, so it must have been read for this claim.
@@ -47,9 +47,9 @@ class ClaimScanner final : public backends::ClaimPasses {
   using Kind = ClaimIndexFront::Kind;
   /// What claim_candidates() did with a list of candidates.
   struct CandidateCounts {
-    std::size_t seen{0};
-    std::size_t passed{0};  ///< Those that were skipped because they are blocked.
-    std::size_t taken{0};
+    std::size_t examined{0};
+    std::size_t skipped{0};  ///< Those that were skipped because they are blocked.
+    std::size_t claimed{0};
   };
 
   bool begin_passes() override;
@@ -71,7 +71,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   CandidateCounts claim_candidates(const Candidates& candidates, std::size_t most, std::size_t passed);
   /// Locks and claims up to `most` of the chosen events that no other transaction holds, and returns their number.
   std::size_t lock_and_claim(const std::vector<const Candidate*>& chosen, std::size_t most);
-  void take(std::vector<Event> events);
+  void write_claims(std::vector<Event> events);
 
   Connection& connection_;
   backends::Table& table_;

@@ -38,7 +38,7 @@ class ServerWaitRows final : public backends::StoredWaits {
     if (!may_be_local_time(row.wait, now)) return true;
     return store_.read("attempts", [&] {
       if (!store_.table().traits().has_external_writers) return true;
-      const std::vector<Attempt> attempts = attempts_of(store_.table(), row.place.id);
+      const std::vector<Attempt> attempts = attempts_of(store_.table(), row.index_position.id);
       return !attempts.empty() && row.wait.changed <= attempts.back().time;
     });
   }
@@ -105,10 +105,10 @@ class ServerWaitRows final : public backends::StoredWaits {
   }
 
   // Prepares the query `waits` or `restart_wait` for the events of one status. {end} is the column in which their wait
-  // ends. If the claim index has retry_count as its third column (seed_index()), {tries} and {by_tries} include that in
-  // the order by which `waits` pages.
+  // ends. If the claim index has retry_count as its third column (index_has_retry_count()), {tries} and {by_tries}
+  // include that in the order by which `waits` pages.
   Statement& statement(std::string_view text, Status status) override {
-    const bool seeds = store_.seed_index();
+    const bool seeds = store_.index_has_retry_count();
     const std::string number = std::to_string(static_cast<int>(status));
     return store_.rows().get(text, to_string(status).data(),
                              {{"status", number},
@@ -118,7 +118,8 @@ class ServerWaitRows final : public backends::StoredWaits {
   }
 
   Statement& bind_resume_position(Statement& query, const backends::WaitIndexPosition& below) override {
-    return query.add(below.end, below.end, below.tries, below.end, below.tries).add_id(below.id);
+    return query.add(below.ends_at, below.ends_at, below.retry_count, below.ends_at, below.retry_count)
+        .add_id(below.id);
   }
 
   Store& store_;

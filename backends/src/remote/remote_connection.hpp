@@ -51,7 +51,7 @@ struct CommitOutcomeUnknown {
 
 /// Thrown when work went on after a failed statement, although the server had aborted the whole transaction. The store
 /// runs the transaction again, and the connection then undoes failed statements one by one.
-struct RepeatTransaction {};
+struct TransactionRetryNeeded {};
 
 /// Returns the options with their statement timeout raised to at least `timeout`.
 template <class Options>

@@ -72,11 +72,11 @@ ClaimResult claim_and_save_tokens(Store& store, const ClaimRequest& request) {
     if (!state_between_calls.last_claim_was_exhaustive) return store.scanner().claim(request, {});
     ClaimIndexFront front = store.new_work_detector().read_claim_index_front();
     state_between_calls.change_tokens = store.new_work_detector().tokens_at_claim(front, store.connection().now());
-    state_between_calls.change_tokens->table = table_token;
+    state_between_calls.change_tokens->table_change_token = table_token;
     return store.scanner().claim(request, std::move(front));
   });
   if (state_between_calls.change_tokens && !result.events.empty())
-    state_between_calls.change_tokens->due = 0;  // A released event must end the wait.
+    state_between_calls.change_tokens->due_events_hash = 0;  // A released event must end the wait.
   if (!result.events.empty()) state_between_calls.late_change_token = 0;
   state_between_calls.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
   return result;
@@ -356,20 +356,20 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   }
 }
 
-// The scanner gets a hint() for each event, because the next one of its aggregate may now be claimable although the
-// scanner's cursor has passed it.
+// The scanner gets a on_event_settled() for each event, because the next one of its aggregate may now be claimable
+// although the scanner's cursor has passed it.
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
   std::vector<SettleStatus> statuses = must_settle_separately(store, settlements)
                                            ? settle_separately(store, settlements)
                                            : settle_in_one_transaction(store, settlements);
-  for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
+  for (const Settlement& one : settlements) store.scanner().on_event_settled(one.token.id);
   // A success can only unblock events that are already due, which the next wait sees. Other outcomes create new due
   // times, so the next wait must end at once.
   std::optional<ChangeTokens>& change_tokens = store.state_between_calls().change_tokens;
   const auto succeeds = [](const Settlement& one) { return one.command == Command::succeed; };
   if (change_tokens && std::all_of(settlements.begin(), settlements.end(), succeeds))
-    change_tokens->due = 0;
+    change_tokens->due_events_hash = 0;
   else
     change_tokens.reset();
   trim_attempts(store);
@@ -385,7 +385,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   try {
     run_settling_transaction(store, "exchange", settlements, [&](Batching rows) {
       result.settled = settle_in_transaction(store, settlements, rows);
-      for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
+      for (const Settlement& one : settlements) store.scanner().on_event_settled(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
       const bool is_contended = std::exchange(claimed_before, true) && store.connection().has_other_primaries();
       result.claimed = is_contended ? result_of_lost_claim_race() : claim_in_transaction(store, request);

@@ -25,7 +25,7 @@ class DumpWriter {
   }
   void publish() {
     write(checksum_line(checksum_));
-    draft_file_.publish();
+    draft_file_.commit();
   }
 
  private:

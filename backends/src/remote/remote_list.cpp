@@ -79,11 +79,11 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
   std::string text;
   for (const Part& part : parts) {
     std::vector<backends::Substitution> names{{"columns", columns},
-                                              {"index", part.hint},
+                                              {"index", part.index_hint},
                                               {"conditions", part.conditions.sql()},
                                               {"direction", page.newest_first ? "DESC" : "ASC"}};
     names.insert(names.end(), statements.driver().names.begin(), statements.driver().names.end());
-    const std::string one = statements.texts().render(statements.text(part.text), std::move(names));
+    const std::string one = statements.texts().render(statements.text(part.statement_name), std::move(names));
     if (parts.size() == 1)
       text = one;
     else

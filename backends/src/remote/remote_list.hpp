@@ -12,8 +12,8 @@ namespace waybill::remote {
 /// One of the queries whose results together make up a page.
 struct Part {
   Conditions conditions;
-  std::string hint;               ///< The hint tells the server which index to use. If it is empty, the server chooses.
-  std::string_view text{"list"};  ///< The statement of this name reads the part.
+  std::string index_hint;  ///< The hint tells the server which index to use. If it is empty, the server chooses.
+  std::string_view statement_name{"list"};  ///< The statement of this name reads the part.
 };
 
 /// Reads all parts as of one moment, and merges them into the page.

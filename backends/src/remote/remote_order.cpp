@@ -31,13 +31,14 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
     if (known != blocker_id_by_aggregate_.end() && id_before_(known->second, one.id) &&
         unresolved.contains(known->second))
       continue;
-    const auto [entry, is_first] = unfinished_prefixes_.try_emplace(one.aggregate, UnfinishedPrefix{.last = one.id});
+    const auto [entry, is_first] =
+        unfinished_prefixes_.try_emplace(one.aggregate, UnfinishedPrefix{.last_candidate_id = one.id});
     if (is_first) by_type[one.aggregate.first].push_back(&*entry);
   }
   for (const Candidate& one : candidates)
     if (const auto found = unfinished_prefixes_.find(one.aggregate); found != unfinished_prefixes_.end()) {
       ++found->second.length;
-      found->second.last = std::max(found->second.last, one.id, id_before_);
+      found->second.last_candidate_id = std::max(found->second.last_candidate_id, one.id, id_before_);
     }
   for (auto& [aggregate, prefix] : unfinished_prefixes_)
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
@@ -56,11 +57,11 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
 void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type* const> prefixes) {
   constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
   std::size_t most = kRowsPerStatement;
-  std::int64_t last = prefixes.front()->second.last;
+  std::int64_t last = prefixes.front()->second.last_candidate_id;
   std::map<std::string_view, UnfinishedPrefix*> by_id;
   for (PrefixesByAggregate::value_type* one : prefixes) {
     most += one->second.length;
-    last = std::max(last, one->second.last, id_before_);
+    last = std::max(last, one->second.last_candidate_id, id_before_);
     one->second.ids.clear();
     by_id.emplace(one->first.second, &one->second);
   }
@@ -83,7 +84,9 @@ void AggregateOrderCheck::read_one_aggregate_prefix(const Candidate::AggregateKe
                                                     UnfinishedPrefix& prefix) {
   Statement& query = statements_.named("first_unsettled");
   const auto add_part = [&](auto... more) {
-    query.add(aggregate.first, aggregate.second, aggregate.second).add_id(prefix.last).add(more..., prefix.length);
+    query.add(aggregate.first, aggregate.second, aggregate.second)
+        .add_id(prefix.last_candidate_id)
+        .add(more..., prefix.length);
   };
   add_part(dead_head_blocks_);  // Failed events, and then those in progress and the pending ones.
   add_part();
@@ -115,13 +118,13 @@ bool AggregateOrderCheck::may_claim(const Candidate& one, bool open) {
   const auto found = unfinished_prefixes_.find(one.aggregate);
   if (found == unfinished_prefixes_.end()) return false;  // No prefix was read, as when its blocker remains.
   UnfinishedPrefix& prefix = found->second;
-  if (prefix.at == prefix.ids.size()) return false;
-  if (open && prefix.ids[prefix.at] == one.id) {
-    ++prefix.at;
+  if (prefix.next_index == prefix.ids.size()) return false;
+  if (open && prefix.ids[prefix.next_index] == one.id) {
+    ++prefix.next_index;
     return true;
   }
   if (blocker_id_by_aggregate_.size() == kMostBlockers) blocker_id_by_aggregate_.clear();
-  blocker_id_by_aggregate_[one.aggregate] = prefix.ids[prefix.at];
+  blocker_id_by_aggregate_[one.aggregate] = prefix.ids[prefix.next_index];
   return false;
 }
 

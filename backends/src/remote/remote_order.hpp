@@ -41,10 +41,10 @@ class AggregateOrderCheck {
  private:
   /// The first unfinished events of one aggregate.
   struct UnfinishedPrefix {
-    std::size_t length{1};            ///< How many events must be read to decide about its candidates.
-    std::int64_t last{0};             ///< The id of its last candidate.
-    std::vector<std::int64_t> ids{};  ///< In order, and without those that this claim has taken.
-    std::size_t at{0};                ///< The index in `ids` of the next event that may be claimed.
+    std::size_t length{1};              ///< How many events must be read to decide about its candidates.
+    std::int64_t last_candidate_id{0};  ///< The id of its last candidate.
+    std::vector<std::int64_t> ids{};    ///< In order, and without those that this claim has taken.
+    std::size_t next_index{0};          ///< The index in `ids` of the next event that may be claimed.
   };
   using PrefixesByAggregate = std::map<Candidate::AggregateKey, UnfinishedPrefix>;
 

@@ -17,7 +17,7 @@ using backends::View;
 
 /// Returns whether the index for replays exists, and warns once if not. It is not created here, because the user
 /// decides when a large table gets an index. Without it, each page reads the whole table.
-bool has_published_index(Store& store) {
+bool has_replay_index(Store& store) {
   const std::string_view remedy = store.missing_replay_index_ddl();
   if (remedy.empty()) return true;
   if (const LogSink& log = store.settings().log;
@@ -79,7 +79,7 @@ std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& requ
 PublishedPage replay(Store& store, const PublishedRequest& request) {
   return store.read("replay", [&] {
     Statements& statements = store.table().require(Table::Use::replay);
-    const bool indexed = has_published_index(store);
+    const bool indexed = has_replay_index(store);
     const std::string_view index = indexed ? "idx_published" : "PRIMARY";
     // Returns the query for the delivered events after a position, in the order of last_publish_time and id. The
     // arguments `columns.data()` and `indexed` only tell the variants of the statement apart in the cache.

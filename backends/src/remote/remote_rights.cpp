@@ -48,11 +48,12 @@ Finding required_privileges_finding(const std::vector<RequiredPrivileges>& all, 
   bool only_reads = true;
   for (const RequiredPrivileges& needed : all) {
     const MissingPrivileges lacking = lacking_of(needed);
-    only_reads = only_reads && needed.rights == (lacking.rights.empty() ? "SELECT" : "SELECT, " + lacking.rights);
-    if (lacking.rights.empty()) continue;
+    only_reads =
+        only_reads && needed.privileges == (lacking.privileges.empty() ? "SELECT" : "SELECT, " + lacking.privileges);
+    if (lacking.privileges.empty()) continue;
     const char* between = finding.advice.empty() ? "" : "; ";
-    finding.detail.append(between).append(lacking.rights).append(" on ").append(needed.table);
-    finding.advice.append(between).append(lacking.grant);
+    finding.detail.append(between).append(lacking.privileges).append(" on ").append(needed.table);
+    finding.advice.append(between).append(lacking.grant_sql);
   }
   // Read-only privileges are right for a monitor's account.
   if (only_reads)
@@ -91,10 +92,10 @@ std::vector<Finding> privilege_findings(backends::Table& table, const std::funct
     if (rights.optional) more = lacking_of(*rights.optional);
     return required_privileges_finding(rights.needed, account(), lacking_of);
   })};
-  if (!more.rights.empty())
+  if (!more.privileges.empty())
     findings.push_back({Finding::Level::ok,
                         "more-rights",
-                        "needed only if waybill is to purge your table, or to write events to it: " + more.grant,
+                        "needed only if waybill is to purge your table, or to write events to it: " + more.grant_sql,
                         {}});
   return findings;
 }

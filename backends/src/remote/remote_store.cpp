@@ -42,12 +42,12 @@ void sleep_before_retry(int attempt) {
 Store::Session::Session(std::unique_ptr<Connection> opened, const Settings& settings)
     : connection(std::move(opened)),
       table(open_table(*connection, settings)),
-      seed_index(connection->claim_index_has_tries(table->rows())) {}
+      index_has_retry_count(connection->claim_index_has_tries(table->rows())) {}
 
 Store::ScanState::ScanState(const SharedConnectionState& shared)
     : session(shared.session_generation),
-      scanner(*shared.session->connection, *shared.session->table, shared.session->seed_index),
-      new_work_detector(shared.session->table->rows(), shared.session->seed_index) {}
+      scanner(*shared.session->connection, *shared.session->table, shared.session->index_has_retry_count),
+      new_work_detector(shared.session->table->rows(), shared.session->index_has_retry_count) {}
 
 Store::Store(Settings settings)
     : settings_(std::move(settings)), wake_eventfd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
@@ -74,7 +74,8 @@ void Store::open() {
   }
   std::unique_ptr<Connection> opened = connect();
   if (settings_.mode != OpenMode::read_only) require_no_stuck_commit(*opened, settings_.timeout);
-  if (shared_connection_->limit) opened->limit_transactions(*shared_connection_->limit);
+  if (shared_connection_->idle_transaction_limit)
+    opened->limit_transactions(*shared_connection_->idle_transaction_limit);
   shared_connection_->session = std::make_unique<Session>(std::move(opened), settings_);
   ++shared_connection_->session_generation;
   reset_scan_state();
@@ -90,8 +91,8 @@ void Store::limit_transactions(Duration lease) {
   using std::chrono::seconds;
   const seconds limit = std::max(std::chrono::floor<seconds>(std::min(lease, settings_.timeout)), seconds{1});
   const auto turn = lock_connection();
-  if (shared_connection_->limit && *shared_connection_->limit <= limit) return;
-  shared_connection_->limit = limit;
+  if (shared_connection_->idle_transaction_limit && *shared_connection_->idle_transaction_limit <= limit) return;
+  shared_connection_->idle_transaction_limit = limit;
   guarded("open", [&] { connection().limit_transactions(limit); });
 }
 
@@ -194,7 +195,7 @@ bool Store::needs_new_connection(const ServerError& error) {
 }
 
 // PostgreSQL aborts the whole transaction when one statement fails. If the task goes on after such a failure, as it may
-// after a duplicate key, the connection throws RepeatTransaction, and the task is run a second time.
+// after a duplicate key, the connection throws TransactionRetryNeeded, and the task is run a second time.
 void Store::run_transaction(const char* doing, const Task& task) {
   const auto is_committed = [&] {
     Transaction transaction(connection());
@@ -202,11 +203,11 @@ void Store::run_transaction(const char* doing, const Task& task) {
       task();
       transaction.commit();
       return true;
-    } catch (const RepeatTransaction&) {
-      table().rolled_back();
+    } catch (const TransactionRetryNeeded&) {
+      table().on_rollback();
       return false;
     } catch (...) {
-      table().rolled_back();
+      table().on_rollback();
       throw;
     }
   };
@@ -242,7 +243,7 @@ Timestamp Store::now() {
   return *last_server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - last_server_time_read_at_);
 }
 
-void Store::start_over() {
+void Store::reset_claim_cursors() {
   scanner().start_over();
   state_between_calls_.change_tokens.reset();
 }
@@ -266,7 +267,7 @@ bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
 
 bool Store::refresh_change_tokens() {
   ChangeTokens seen = new_work_detector().change_tokens();
-  seen.table = table().change_token();
+  seen.table_change_token = table().change_token();
   const std::optional<ChangeTokens> before = std::exchange(state_between_calls_.change_tokens, seen);
   return !before || seen.indicates_work_since(*before);
 }
@@ -306,7 +307,7 @@ bool Store::has_news() {
     // No token changes when a due event stops waiting for a lock, or for an event that another relay delivers. So any
     // due event counts as a change.
     const auto check = [&] {
-      return refresh_change_tokens() || state_between_calls_.change_tokens->due != 0 ||
+      return refresh_change_tokens() || state_between_calls_.change_tokens->due_events_hash != 0 ||
              new_work_detector().has_changes_beyond_tokens();
     };
     if (!full_check_pacer_.is_due()) return check();

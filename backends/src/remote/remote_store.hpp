@@ -82,9 +82,9 @@ class Store : public backends::OpenStore {
   [[nodiscard]] Connection& connection() { return *shared_connection_->session->connection; }
   [[nodiscard]] ClaimScanner& scanner() { return scan_state_->scanner; }
   /// Returns whether the claim index has retry_count as its third column.
-  [[nodiscard]] bool seed_index() const { return shared_connection_->session->seed_index; }
+  [[nodiscard]] bool index_has_retry_count() const { return shared_connection_->session->index_has_retry_count; }
   backends::Table& table() override { return *shared_connection_->session->table; }
-  void start_over() override;
+  void reset_claim_cursors() override;
   [[nodiscard]] NewWorkDetector& new_work_detector() { return scan_state_->new_work_detector; }
   [[nodiscard]] Timestamp now();
   /// Returns true as soon as there may be something to claim or wake() is called, and false after the timeout.
@@ -160,16 +160,16 @@ class Store : public backends::OpenStore {
     Session(std::unique_ptr<Connection> opened, const Settings& settings);
     std::unique_ptr<Connection> connection;
     std::unique_ptr<backends::Table> table;
-    bool seed_index;  ///< See Store::seed_index().
+    bool index_has_retry_count;  ///< See Store::index_has_retry_count().
     bool is_broken{false};
   };
   /// What the stores have in common that share a connection. `connection_mutex` guards the other members.
   struct SharedConnectionState {
     std::recursive_mutex connection_mutex;
     std::unique_ptr<Session> session;
-    std::uint64_t session_generation{0};        ///< How many sessions have been opened so far.
-    std::optional<std::chrono::seconds> limit;  ///< See Connection::limit_transactions().
-    bool is_read_only{false};                   ///< The server was read-only when it was last asked.
+    std::uint64_t session_generation{0};                         ///< How many sessions have been opened so far.
+    std::optional<std::chrono::seconds> idle_transaction_limit;  ///< See Connection::limit_transactions().
+    bool is_read_only{false};                                    ///< The server was read-only when it was last asked.
     std::chrono::steady_clock::time_point read_only_checked_at{std::chrono::steady_clock::now()};
   };
   /// This store's own view of the events. It refers to one session, and must run no statement once that is gone.

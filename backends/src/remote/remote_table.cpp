@@ -42,7 +42,7 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
         connection_(connection) {}
 
   std::set<std::int64_t> try_lock_rows(std::span<const std::int64_t> ids) override {
-    return remote::try_lock_rows(rows(), ids, text("adopted_lockable_rows"), text("adopted_present_rows"));
+    return remote::try_lock_rows(rows(), ids, query_text("adopted_lockable_rows"), query_text("adopted_present_rows"));
   }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = AdoptedStore::writer_findings();
@@ -54,12 +54,12 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
   // Returns a number that changes when the application may have inserted rows. That is the newest key where the key is
   // a rising id. Otherwise it is `adopted_pending_sign`, the number of pending rows, counted up to a small limit.
   std::int64_t change_token() override {
-    return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
+    return table().key_is_id() ? newest_key() : rows().integer(query_text("adopted_pending_sign"));
   }
   // The newest key misses a row that is committed after one with a higher key, or is set back to pending. The number of
   // pending rows shows those.
   std::int64_t late_change_token() override {
-    return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0;
+    return table().key_is_id() ? rows().integer(query_text("adopted_pending_sign")) : 0;
   }
 
   // The rows are counted without a lock first, so that the locking search stops at the last of them.

@@ -121,7 +121,9 @@ ChangeTokens NewWorkDetector::tokens_from_index_front(const ClaimIndexFront& fro
   ChangeTokens change_tokens;
   for (const ClaimIndexFront::Entry& one : front.entries) {
     const bool waits = one.kind == scheduled_later || one.kind == retry_later;
-    std::uint64_t& hash = waits ? not_yet_due_hash_ : one.kind == dead ? change_tokens.dead : change_tokens.due;
+    std::uint64_t& hash = waits              ? not_yet_due_hash_
+                          : one.kind == dead ? change_tokens.dead_events_hash
+                                             : change_tokens.due_events_hash;
     hash = hash_combine_nonzero(hash_combine_nonzero(hash, one.id), static_cast<std::int64_t>(one.kind));
   }
   return change_tokens;
@@ -132,9 +134,9 @@ ChangeTokens NewWorkDetector::tokens_from_index_front(const ClaimIndexFront& fro
 ChangeTokens NewWorkDetector::tokens_for_full_front() {
   backends::Statement& query = statements_.get(statements_.text("last_due"), nullptr,
                                                {{"by_tries", index_has_retry_count_ ? "retry_count DESC," : ""}});
-  ChangeTokens change_tokens{.due = event_counts_hash_};
+  ChangeTokens change_tokens{.due_events_hash = event_counts_hash_};
   for (const std::int64_t id : integers(query.add(kMaxIndexFrontEntries)))
-    change_tokens.due = hash_combine_nonzero(change_tokens.due, id);
+    change_tokens.due_events_hash = hash_combine_nonzero(change_tokens.due_events_hash, id);
   return change_tokens;
 }
 

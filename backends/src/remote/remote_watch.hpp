@@ -22,7 +22,7 @@ struct ClaimIndexFront {
   struct Entry {
     std::int64_t id;
     Kind kind;
-    std::int64_t tries;  ///< The count is 0 unless the index has retry_count.
+    std::int64_t retry_count;  ///< The count is 0 unless the index has retry_count.
   };
 
   /// Returns whether `entries` has every event of that kind.
@@ -36,14 +36,15 @@ struct ClaimIndexFront {
 
 /// Hashes that change when there may be something to claim.
 struct ChangeTokens {
-  std::uint64_t due{0};   ///< 0 if no event is due. Set it to 0 to make any due event count as a change.
-  std::uint64_t dead{0};  ///< When a dead event goes, its aggregate may move on.
-  std::int64_t table{0};  ///< See Table::change_token().
+  std::uint64_t due_events_hash{0};    ///< 0 if no event is due. Set it to 0 to make any due event count as a change.
+  std::uint64_t dead_events_hash{0};   ///< When a dead event goes, its aggregate may move on.
+  std::int64_t table_change_token{0};  ///< See Table::change_token().
 
   /// Returns whether a claim is worthwhile. It is not if other relays have taken all due events. If some are left, it
   /// is, because they may have been waiting for the ones that were taken.
   [[nodiscard]] bool indicates_work_since(const ChangeTokens& before) const noexcept {
-    return (due != 0 && due != before.due) || dead != before.dead || table != before.table;
+    return (due_events_hash != 0 && due_events_hash != before.due_events_hash) ||
+           dead_events_hash != before.dead_events_hash || table_change_token != before.table_change_token;
   }
 };
 
@@ -54,7 +55,7 @@ struct ChangeTokens {
 /// tokens then hash the newest due events instead, and the counts of all kinds, which are refreshed ten times a second.
 class NewWorkDetector {
  public:
-  /// `seed_index` says that the claim index has retry_count as its third column.
+  /// `index_has_retry_count` says that the claim index has retry_count as its third column.
   NewWorkDetector(backends::Statements& statements, bool seed_index)
       : statements_(statements), index_has_retry_count_(seed_index) {}
 

@@ -13,13 +13,13 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
     const bool has_all = request.partitions.all();
     // Without a condition on the aggregate, the index alone answers.
     const std::string_view ours = has_all ? "" : store.rows().text("in_partitions");
-    Statement& list =
-        store.rows().get(store.rows().text("new_events"), nullptr,
-                         {{"fresh", store.seed_index() ? "AND retry_count = 0" : ""}, {"ours", ours}}, has_all ? 0 : 1);
+    Statement& list = store.rows().get(
+        store.rows().text("new_events"), nullptr,
+        {{"fresh", store.index_has_retry_count() ? "AND retry_count = 0" : ""}, {"ours", ours}}, has_all ? 0 : 1);
     list.add_id(request.skip_first).add_id(request.skip_last);
     if (!has_all) list.add_id(static_cast<std::int64_t>(request.partitions.bits));
     list.add(request.limit, request.dead_head == DeadHead::block, request.dead_head == DeadHead::block);
-    list.add(request.most_blockers == 0 ? 0 : request.most_blockers + 1, store.seed_index());
+    list.add(request.most_blockers == 0 ? 0 : request.most_blockers + 1, store.index_has_retry_count());
     return backends::read_new_events(list, request);
   });
 }
@@ -34,7 +34,7 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
 std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
   const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
   // As after any success, the next wait ends at once only if an event is due.
-  if (std::optional<ChangeTokens>& tokens = store.state_between_calls().change_tokens) tokens->due = 0;
+  if (std::optional<ChangeTokens>& tokens = store.state_between_calls().change_tokens) tokens->due_events_hash = 0;
   return store.write_idempotent("settle", [&] {
     return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events, purge ? cursor : nullptr);
   });

@@ -6,8 +6,8 @@
 // commits are not synced, and the claim of a "probe" (a single event that tests whether a destination is up again) is
 // written only if its outcome changes the row.
 //
-// Each settled event is reported to the claim scanner with hint(), because the next event of its aggregate may now be
-// claimable although the scanner's cursor has passed it.
+// Each settled event is reported to the claim scanner with on_event_settled(), because the next event of its aggregate
+// may now be claimable although the scanner's cursor has passed it.
 
 #include <sqlite3.h>
 
@@ -82,7 +82,7 @@ std::vector<AppendResult> append_within_max_bytes(Store& store, backends::Batch&
 }
 
 /// Checkpoints early in a store without reserved disk space, whose WAL must never fill the disk.
-void checkpoint_for_disk(Store& store) {
+void checkpoint_if_disk_low(Store& store) {
   if (store.options().reserve != 0) return;
   store.guarded("append", [&] {
     Connection& connection = store.connection();
@@ -141,21 +141,21 @@ auto in_delivery_transaction(Store& store, Purpose purpose, const char* doing, s
   const Sync sync = sync_mode_for(store, settlements);
   auto result = store.write_for(purpose, doing, work, sync);
   if (sync == Sync::later && !settlements.empty())
-    store.session().deferred.newest_id_at_unsynced_settlement = store.session().mark.value();
+    store.session().deferred.newest_id_at_unsynced_settlement = store.session().high_water_mark.value();
   return result;
 }
 
 /// Handles the settlement of a probe whose claim was never written. Returns true if the event is released unchanged, so
 /// that nothing needs writing. Otherwise it writes the claim now, unless another owner had the event meanwhile.
 bool settle_unwritten_probe(Store& store, const Settlement& settlement) {
-  const std::optional<DeferredWrites::Probe>& probe = store.session().deferred.probe;
+  const std::optional<DeferredWrites::UnwrittenClaim>& probe = store.session().deferred.unwritten_claim;
   if (!probe || probe->token != settlement.token) return false;
   const Token& token = probe->token;
   const std::optional<Event> row = first_event(store.rows().get(queries::find_by_id).add(token.id));
   if (!row || row->version != token.version - 1) return false;
   if (settlement.command == Command::release && settlement.next_retry_time == row->next_retry_time) return true;
   Statement& claim = store.rows().get(queries::claim_rows);
-  claim.add(token.owner, probe->claimed.lock_until, probe->claimed.last_publish_time)
+  claim.add(token.owner, probe->claimed_state.lock_until, probe->claimed_state.last_publish_time)
       .add_list(std::array{token.id})
       .run();
   return false;
@@ -175,7 +175,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   if (row.run() == 0) return SettleStatus::fenced;
   if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);
   if (settlement.cancel_if_dead) store.rows().get(queries::cancel_dead).add(token.id, now).run();
-  store.scanner().hint(token.id);
+  store.scanner().on_event_settled(token.id);
   return SettleStatus::applied;
 }
 
@@ -184,7 +184,7 @@ bool record_successes_in_one_update(Store& store, backends::SettlementPointers r
   Statement& rows = store.rows().get(update_for(store.rows(), queries::settle_succeed_rows, run.size()));
   if (rows.add_list(run, backends::event_id_of_settlement).add(token.version, token.owner, now).run() != run.size())
     return false;
-  for (const Settlement* settlement : run) store.scanner().hint(settlement->token.id);
+  for (const Settlement* settlement : run) store.scanner().on_event_settled(settlement->token.id);
   return true;
 }
 
@@ -240,7 +240,7 @@ ClaimResult claim_in_transaction(Store& store, const ClaimRequest& request) {
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   const std::int64_t version = store.connection().data_version();
   const bool has_foreign_commit = version != store.session().data_version_at_last_claim;
-  if (has_foreign_commit) store.table().note_commit();
+  if (has_foreign_commit) store.table().on_external_commit();
   if (has_foreign_commit) store.scanner().note_commit();
   ClaimResult result = store.table().claim(request, [&] {
     // The changes are counted only here, to include the rows that an adopted table has just registered.
@@ -250,8 +250,9 @@ ClaimResult claim_in_transaction(Store& store, const ClaimRequest& request) {
     return store.scanner().claim(request, store.now(), writes);
   });
   if (!writes && !result.events.empty()) {
-    store.session().deferred.probe = DeferredWrites::Probe{token_of(result.events.front()), result.events.front()};
-    store.scanner().hint(result.events.front().id);
+    store.session().deferred.unwritten_claim =
+        DeferredWrites::UnwrittenClaim{token_of(result.events.front()), result.events.front()};
+    store.scanner().on_event_settled(result.events.front().id);
   }
   if (producers_write_claimed_rows(store)) resolve_text_blob_duplicates(store, result);
   backends::queue_unoffered_claimed_events(store.table(), result.events);
@@ -287,15 +288,15 @@ std::vector<SettleStatus> settle_in_parts_that_fit(Store& store, std::span<const
 }  // namespace
 
 std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
-  store.follow_rules();
+  store.reload_rules();
   const Bounds bounds = store.guarded("append", [&] { return store.bounds(); });
   for (;;) {
     try {
-      if (bounds.any()) checkpoint_for_disk(store);
+      if (bounds.any()) checkpoint_if_disk_low(store);
       auto results = bounds.max_bytes != 0
                          ? append_within_max_bytes(store, batch)
                          : store.write_for(Purpose::append, "append", [&] { return store.table().append(batch); });
-      store.session().changed = true;
+      store.session().changed_since_last_claim = true;
       return results;
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::full || !bounds.any() || !free_disk_for(store, batch.events)) throw;
@@ -321,7 +322,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
         in_delivery_transaction(store, Purpose::change, "claim", {}, [&] { return claim_in_transaction(store, part); });
   });
   store.session().claim_limit_on_full_disk = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
-  store.session().changed = false;
+  store.session().changed_since_last_claim = false;
   return result;
 }
 
@@ -333,7 +334,7 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
                                      [&] { return settle_in_transaction(store, part, rows); });
     });
   });
-  store.session().changed = true;
+  store.session().changed_since_last_claim = true;
   return statuses;
 }
 
@@ -364,7 +365,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
     if (error.code() != ErrorCode::full || !store.consume_disk_full_flag()) throw;
     return apart();
   }
-  store.session().changed = false;
+  store.session().changed_since_last_claim = false;
   return result;
 }
 

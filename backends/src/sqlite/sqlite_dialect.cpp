@@ -2,8 +2,8 @@
 // common/dialect.hpp says what each method must return. The waybill_…() functions in this SQL are defined in
 // sqlite_table.cpp and sqlite_time_forms.cpp.
 //
-// In the fragments, `t` is the row of the application's table, and in_row() names one of its columns. `c` is the row in
-// a table of copies, which Waybill keeps for a table that has no status column.
+// In the fragments, `t` is the row of the application's table, and column_value_sql() names one of its columns. `c` is
+// the row in a table of copies, which Waybill keeps for a table that has no status column.
 
 #include "sqlite/sqlite_dialect.hpp"
 
@@ -19,16 +19,19 @@ using backends::RawValueTag;
 using backends::tag_sql_literal;
 
 /// A column of any type may hold a time in any format.
-class SqliteColumnTimes final : public backends::ColumnTimes {
+class SqliteTimeColumnSql final : public backends::TimeColumnSql {
  public:
-  SqliteColumnTimes(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
-      : ColumnTimes(statements, model, facts) {
+  SqliteTimeColumnSql(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
+      : TimeColumnSql(statements, model, facts) {
     if (!zone_ && needs_zone())
-      (void)backends::TimeZone::named(model.time_zone);  // TimeZone::named() throws for a zone's name, with advice.
+      // TimeZone::find_or_throw() throws for a zone's name, with advice.
+      (void)backends::TimeZone::find_or_throw(model.time_zone);
   }
 
-  std::string read(std::string_view name) const override { return read_text(dialect_.in_row(column(name))); }
-  std::string read_text(const std::string& text) const override {
+  std::string read_sql(std::string_view name) const override {
+    return parse_text_sql(dialect_.column_value_sql(column(name)));
+  }
+  std::string parse_text_sql(const std::string& text) const override {
     return "waybill_time(" + text + ", " + zone_literal() + ")";
   }
 
@@ -38,11 +41,11 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
   //
   // The format is detected when the statement runs, since a relay may have started on an empty table. Only a few rows
   // are sampled, so that a column that is NULL everywhere costs no scan.
-  std::string written(std::string_view name, const std::string& value) const override {
+  std::string write_sql(std::string_view name, const std::string& value) const override {
     const bool in_row = !value.starts_with('?');
     std::string samples;
     for (const Column* one : columns_in_same_format(name)) {
-      if (in_row) samples += ", " + dialect_.in_row(*one);
+      if (in_row) samples += ", " + dialect_.column_value_sql(*one);
       samples += ", (SELECT sample FROM (SELECT " + dialect_.quoted(one->name) + " AS sample FROM " +
                  quoted_table_name_ + " LIMIT 32) WHERE sample NOT IN (0, '', '0'))";
     }
@@ -52,14 +55,14 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
     if (!in_row || name != "next_retry_time" || uses_waybill_format_) return fresh;
     // A due time that is unreadable or has not changed stays as the producer wrote it. Claims treat a time before 1970
     // as 1, so the comparison does too.
-    return "CASE WHEN " + is_unreadable(name) + " OR max(" + read(name) + ", 1) = " + value + " THEN " +
-           dialect_.in_row(column(name)) + " ELSE " + fresh + " END";
+    return "CASE WHEN " + unreadable_condition(name) + " OR max(" + read_sql(name) + ", 1) = " + value + " THEN " +
+           dialect_.column_value_sql(column(name)) + " ELSE " + fresh + " END";
   }
 
   // Some programs write an empty text or MySQL's zero date in place of NULL.
-  std::string is_unreadable(std::string_view name) const override {
-    const std::string value = dialect_.in_row(column(name));
-    return "(" + value + " <> '' AND " + value + " NOT GLOB '0000-00-00*' AND " + read(name) + " IS NULL)";
+  std::string unreadable_condition(std::string_view name) const override {
+    const std::string value = dialect_.column_value_sql(column(name));
+    return "(" + value + " <> '' AND " + value + " NOT GLOB '0000-00-00*' AND " + read_sql(name) + " IS NULL)";
   }
 
  private:
@@ -74,7 +77,7 @@ class SqliteDialect final : public backends::Dialect {
  public:
   const Traits& traits() const noexcept override {
     static constexpr Traits kTraits{
-        .now = "?1",
+        .now_sql = "?1",
         .null_time_sql = "CAST(NULL AS TEXT)",
         .integer_type = "INTEGER",
         .invalid_row_status_sql = "1",  // The row is in progress, but has no lease.
@@ -112,9 +115,9 @@ class SqliteDialect final : public backends::Dialect {
   }
   std::string as_comparable_text(const std::string& text) const override { return text; }
   std::string truncated_text_sql(const std::string& text) const override { return text; }
-  std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
+  std::string fingerprint_sql(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = front;
-    for (const Column* column : columns) text += " || ' ' || waybill_hash(" + in_row(*column) + ")";
+    for (const Column* column : columns) text += " || ' ' || waybill_hash(" + column_value_sql(*column) + ")";
     return text;
   }
 
@@ -122,46 +125,48 @@ class SqliteDialect final : public backends::Dialect {
   bool may_exceed_delivery_length(const Column& /*column*/) const override { return false; }
   bool can_read_text_in_update(const Column& /*column*/) const override { return true; }
   std::string valid_utf8_condition(const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     return "(typeof(" + value + ") <> 'blob' OR waybill_is_utf8(" + value + "))";
   }
   std::string is_int32_condition(const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     return "(" + value + " = " + as_int(column) + " AND " + value + " + 0 BETWEEN -2147483648 AND 2147483647)";
   }
-  std::string as_int(const Column& column) const override { return "CAST(" + in_row(column) + " AS INTEGER)"; }
+  std::string as_int(const Column& column) const override {
+    return "CAST(" + column_value_sql(column) + " AS INTEGER)";
+  }
   std::string as_text(const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     if (!may_hold_bytes(column)) return value;
     return text_of("CASE typeof(" + value + ") WHEN 'blob' THEN COALESCE(waybill_text(" + value +
                    "), '0x' || LOWER(HEX(" + value + "))) ELSE " + value + " END");
   }
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
-    const std::string value = in_row(column);
+    const std::string value = column_value_sql(column);
     return front + " || CASE typeof(" + value + ") WHEN 'null' THEN " + tag_sql_literal(RawValueTag::null) +
            " WHEN 'blob' THEN " + tag_sql_literal(RawValueTag::hex_bytes) + " || HEX(" + value + ") ELSE " +
            tag_sql_literal(RawValueTag::text) + " || " + value + " END";
   }
   std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const override {
-    const std::string text = text_of(in_row(column));
+    const std::string text = text_of(column_value_sql(column));
     const std::string where = backends::json_path_sql_literal(path);
     return "CASE WHEN JSON_VALID(" + text + ") THEN CASE WHEN JSON_TYPE(" + text + ", " + where +
            ") IN ('text', 'null') THEN " + text + " ->> " + where + " ELSE " + text + " -> " + where + " END END";
   }
   std::string stored_integer_condition(const Column& column) const override {
-    return "typeof(" + in_row(column) + ") = 'integer'";
+    return "typeof(" + column_value_sql(column) + ") = 'integer'";
   }
-  std::string as_parameter(const Column& column) const override { return in_row(column); }
+  std::string as_parameter(const Column& column) const override { return column_value_sql(column); }
   // A primary key may be NULL or of any type.
   std::string valid_key_part_condition(const Column& column, bool is_id) const override {
-    return "typeof(" + in_row(column) + (is_id ? ") = 'integer'" : ") <> 'null'");
+    return "typeof(" + column_value_sql(column) + (is_id ? ") = 'integer'" : ") <> 'null'");
   }
-  std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
-                                                        const backends::TableFacts& facts) const override {
-    return std::make_unique<SqliteColumnTimes>(statements, model, facts);
+  std::unique_ptr<const backends::TimeColumnSql> make_time_column_sql(
+      backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts) const override {
+    return std::make_unique<SqliteTimeColumnSql>(statements, model, facts);
   }
   // Claims look from 1970 on.
-  std::string claimable_time(const std::string& due) const override { return "max(" + due + ", 1)"; }
+  std::string clamped_due_time_sql(const std::string& due) const override { return "max(" + due + ", 1)"; }
 
   std::string fit_text_to_column_sql(const Column& /*column*/, const std::string& value) const override {
     return value;
@@ -181,7 +186,7 @@ class SqliteDialect final : public backends::Dialect {
     return !contains(column.type, "blob") &&
            (field == "event_no" || field == "aggregate_type" || field == "event_type" || field == "trace_id");
   }
-  std::string equals_parameter(const Column* /*column*/) const override { return " IN (?1, CAST(?1 AS BLOB))"; }
+  std::string equals_parameter_sql(const Column* /*column*/) const override { return " IN (?1, CAST(?1 AS BLOB))"; }
   std::string bytes_parameter(std::string_view bytes) const override { return std::string(bytes); }
 
   // A column of the type TEXT keeps bytes too. One without an affinity tells 7 from '7', so its copy must.
@@ -197,9 +202,9 @@ class SqliteDialect final : public backends::Dialect {
     return copy.type == "text" ? "+" + value : value;
   }
   std::string matches_copy_condition(const Column& original, const Column& copy) const override {
-    return in_row(original) + " = c." + quoted(copy.name);
+    return column_value_sql(original) + " = c." + quoted(copy.name);
   }
-  std::string drop_trigger(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }
+  std::string drop_trigger_sql(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }
 };
 
 }  // namespace

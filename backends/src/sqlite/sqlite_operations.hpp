@@ -24,7 +24,7 @@ namespace waybill::sqlite {
 [[nodiscard]] std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge);
 [[nodiscard]] bool is_order_index_deferred(Store& store);
 [[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
-[[nodiscard]] std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode);
+[[nodiscard]] std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode mode);
 
 [[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
 /// Returns whether the event with this id matches the filter now. Call it within read() or write().

@@ -18,7 +18,7 @@ class OrderIndex {
 
   /// Returns whether create() must be called before a claim. `may_defer` says that the claim is a write-once relay's.
   [[nodiscard]] bool is_missing(Ordering ordering, bool may_defer) {
-    if (ordering == Ordering::aggregate && known_index_ != KnownIndex::whole && (!may_defer || is_file_large()))
+    if (ordering == Ordering::aggregate && known_index_ != KnownIndex::full && (!may_defer || is_file_large()))
       ask_for_whole();
     return wants_full_index_ || (ordering == Ordering::aggregate && known_index_ == KnownIndex::none);
   }
@@ -31,7 +31,7 @@ class OrderIndex {
     if (has_index(statements_, kPartialIndexName)) statements_.get(sql::sqlite::forget_held_index).run();
   }
   void note_created() noexcept {
-    known_index_ = std::exchange(wants_full_index_, false) ? KnownIndex::whole : KnownIndex::held;
+    known_index_ = std::exchange(wants_full_index_, false) ? KnownIndex::full : KnownIndex::partial;
   }
   void ask_for_whole() noexcept { wants_full_index_ = true; }
 
@@ -39,7 +39,7 @@ class OrderIndex {
   /// replaced the smaller index by it. In that case the next create() and note_created() only bring this object up to
   /// date.
   [[nodiscard]] bool is_whole() {
-    if (known_index_ == KnownIndex::whole) return true;
+    if (known_index_ == KnownIndex::full) return true;
     if (!has_index(statements_, kFullIndexName)) return false;
     ask_for_whole();
     return true;
@@ -50,7 +50,7 @@ class OrderIndex {
   /// If the file has grown too large to defer the whole index any longer, makes the next claim create it and returns
   /// true.
   [[nodiscard]] bool request_full_index_if_overdue() {
-    if (known_index_ != KnownIndex::whole && is_file_large() && is_deferred()) ask_for_whole();
+    if (known_index_ != KnownIndex::full && is_file_large() && is_deferred()) ask_for_whole();
     return wants_full_index_;
   }
 
@@ -59,7 +59,7 @@ class OrderIndex {
   static constexpr std::string_view kPartialIndexName = "idx_outbox_held";
   /// Creating an index reads the whole table, and the application can't write meanwhile. This bounds that time.
   static constexpr std::int64_t kMaxPagesToIndex = 131'072;
-  enum class KnownIndex { none, held, whole };
+  enum class KnownIndex { none, partial, full };
 
   [[nodiscard]] bool is_file_large() { return statements_.integer("PRAGMA page_count") > kMaxPagesToIndex; }
 

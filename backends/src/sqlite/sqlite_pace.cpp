@@ -37,7 +37,7 @@ Pace::Time busy_handler_sleep_after(Pace::Time waited) {
 // file's count of commits. If Waybill's own commits don't account for it, another program is writing (`sharing`), and a
 // small debt already causes a pause of about twice its length. Otherwise a pause comes only after a longer stretch, is
 // as short as possible, and is skipped if no other program has the file open.
-Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared) {
+Pace::Time Pace::on_lock_taken(Time now, std::uint32_t commits, const std::function<bool()>& is_shared) {
   const Time free_from =
       lock_released_at_ >= lock_taken_at_ ? lock_released_at_ : now;  // The holder may not have reported yet, or died.
   lock_time_without_pause_ += free_from - lock_taken_at_ - (now - free_from) / kPauseToWorkRatio;
@@ -58,18 +58,18 @@ Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool(
   Time pause{0};
   if (sharing || is_shared())
     pause = std::clamp(sharing ? lock_time_without_pause_ * kPauseToWorkRatio : Time{0},
-                       busy_handler_sleep_after(now - work_started_at_) + kProcessWakeUpMargin, kLongestPause);
+                       busy_handler_sleep_after(now - work_started_at_) + kProcessWakeUpMargin, kMaxPause);
   lock_time_without_pause_ = Time{0};
   work_started_at_ = now + pause;
   return pause;
 }
 
-void Pace::release(Time now, std::uint64_t committed) {
+void Pace::on_lock_released(Time now, std::uint64_t committed) {
   lock_released_at_ = now;
-  expected_commit_count_ = expected_commit_count_ - 1 + committed;  // take() has counted one in advance.
+  expected_commit_count_ = expected_commit_count_ - 1 + committed;  // on_lock_taken() has counted one in advance.
 }
 
-bool Pace::is_busy() const {
+bool Pace::may_pause_soon() const {
   return lock_time_without_pause_ >= kMaxLockTimeWithOtherWriter / 2 || work_started_at_ > lock_taken_at_;
 }
 
@@ -84,8 +84,8 @@ bool Pace::has_uncounted_commits(std::uint32_t commits) const {
 bool Pace::supersedes(const Pace& own, Time now) const {
   const auto within = [](Time time, Time latest) { return time >= Time{0} && time <= latest; };
   return lock_taken_at_ > own.lock_taken_at_ && within(lock_taken_at_, now) && within(lock_released_at_, now) &&
-         within(lock_time_without_pause_, now) && within(work_started_at_, now + kLongestPause) &&
-         within(other_writer_active_until_, now + kLongestPause + kOtherWriterActiveTime);
+         within(lock_time_without_pause_, now) && within(work_started_at_, now + kMaxPause) &&
+         within(other_writer_active_until_, now + kMaxPause + kOtherWriterActiveTime);
 }
 
 // Each connection in WAL mode holds a shared lock on the file. The test uses SQLite's own descriptor, because closing

@@ -17,16 +17,16 @@ namespace waybill::sqlite {
 class Pace {
  public:
   using Time = std::chrono::microseconds;  ///< A duration, or a reading of the machine's steady clock.
-  static constexpr Time kLongestPause = std::chrono::milliseconds{600};
+  static constexpr Time kMaxPause = std::chrono::milliseconds{600};
 
   /// Records that the lock was taken at `now`, after `commits` commits to the file. Returns for how long the caller
   /// must release it again before working, or 0. `is_shared` tells whether another program has the file open, and is
   /// called at most about ten times a second.
-  [[nodiscard]] Time take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared);
-  void release(Time now, std::uint64_t committed);
+  [[nodiscard]] Time on_lock_taken(Time now, std::uint32_t commits, const std::function<bool()>& is_shared);
+  void on_lock_released(Time now, std::uint64_t committed);
 
   /// Returns whether the lock was recently held so long that a pause may follow.
-  [[nodiscard]] bool is_busy() const;
+  [[nodiscard]] bool may_pause_soon() const;
   /// Returns whether the file has commits that this object has not counted.
   [[nodiscard]] bool has_uncounted_commits(std::uint32_t commits) const;
   /// Returns whether this value, read from a file, is newer than `own` and neither damaged nor from another boot.

@@ -64,7 +64,7 @@ class PacedLockScope {
   PacedLockScope(WriterQueue& writers, Connection& connection, HighWaterMark& mark)
       : writer_queue_(writers),
         connection_(connection),
-        mark_(mark),
+        high_water_mark_(mark),
         own_commits_at_start_(connection.own_commits()),
         total_changes_at_start_(sqlite3_total_changes(connection.handle())) {
     const std::uint32_t commits = connection.commits();
@@ -72,7 +72,7 @@ class PacedLockScope {
     const Pace theirs = writers.shares_pace ? mark.pace() : Pace{};
     const Pace::Time now = steady_clock_now();
     if (theirs.supersedes(writers.pace, now)) writers.pace = theirs;
-    pause_duration_ = writers.pace.take(now, commits, [&] {
+    pause_duration_ = writers.pace.on_lock_taken(now, commits, [&] {
       // The check takes longer the more files are open: with a hundred stores, longer than the work itself.
       constexpr int kCacheTimePerCheck = 100;
       if (now < writers.company_known_until) return writers.shares_pace;
@@ -81,22 +81,22 @@ class PacedLockScope {
       writers.company_known_until = now + kCacheTimePerCheck * (thread_cpu_time() - begun);
       return writers.shares_pace;
     });
-    if (writers.pace.is_busy()) publish_pacer_state();
+    if (writers.pace.may_pause_soon()) publish_pacer_state();
   }
   ~PacedLockScope() {
     const bool publishes =
         writer_queue_.shares_pace && (has_published_state_ || connection_.own_commits() != own_commits_at_start_);
-    const Pace theirs = publishes ? mark_.pace() : Pace{};
+    const Pace theirs = publishes ? high_water_mark_.pace() : Pace{};
     const Pace::Time now = steady_clock_now();
-    writer_queue_.pace.release(now, connection_.own_commits() - own_commits_at_start_);
+    writer_queue_.pace.on_lock_released(now, connection_.own_commits() - own_commits_at_start_);
     // After the commit, the next writer may have the lock already.
-    if (publishes && !theirs.supersedes(writer_queue_.pace, now)) mark_.set_pace(writer_queue_.pace);
+    if (publishes && !theirs.supersedes(writer_queue_.pace, now)) high_water_mark_.set_pace(writer_queue_.pace);
   }
   PacedLockScope(const PacedLockScope&) = delete;
   PacedLockScope& operator=(const PacedLockScope&) = delete;
 
   /// Returns how long the lock must be left to others first.
-  [[nodiscard]] Duration rest() const noexcept { return pause_duration_; }
+  [[nodiscard]] Duration pause_duration() const noexcept { return pause_duration_; }
   /// Publishes the pace, or the next holder could take this commit for another program's.
   void before_commit() {
     if (sqlite3_total_changes(connection_.handle()) != total_changes_at_start_) publish_pacer_state();
@@ -104,12 +104,13 @@ class PacedLockScope {
 
  private:
   void publish_pacer_state() {
-    if (writer_queue_.shares_pace && !std::exchange(has_published_state_, true)) mark_.set_pace(writer_queue_.pace);
+    if (writer_queue_.shares_pace && !std::exchange(has_published_state_, true))
+      high_water_mark_.set_pace(writer_queue_.pace);
   }
 
   WriterQueue& writer_queue_;
   Connection& connection_;
-  HighWaterMark& mark_;
+  HighWaterMark& high_water_mark_;
   std::uint64_t own_commits_at_start_;
   int total_changes_at_start_;
   Duration pause_duration_{0};
@@ -120,8 +121,8 @@ class PacedLockScope {
 
 Store::Session::Session(const SqliteOptions& options)
     : connection(options),
-      mark(connection.real_path(), read_store_creation_time(connection.statements(), options.path),
-           options.mode != OpenMode::read_only),
+      high_water_mark(connection.real_path(), read_store_creation_time(connection.statements(), options.path),
+                      options.mode != OpenMode::read_only),
       reserve(connection, options),
       table(open_table(connection, options)),
       scanner(table->rows()) {}
@@ -164,7 +165,7 @@ void Store::apply_rule_values() {
   options_ = with_derived_options(with_values(requested_options_, rule_values_));
 }
 
-void Store::follow_rules() {
+void Store::reload_rules() {
   if ((options_.max_events == 0 && options_.max_bytes == 0) || work_nesting_depth_ != 0) return;
   std::optional<std::string> note = guarded("note", [&] { return table().note(notes::kRules); });
   if (note == rules_note_) return;
@@ -206,7 +207,7 @@ bool Store::open_once(bool damage_seen) {
   }
   // `init` without recover=salvage removes the report in `PATH-damage`, which might otherwise stay for ever.
   if (!options_.salvage && options_.mode == OpenMode::create) write_damage_report(path, {});
-  if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
+  if (!recovery.started_fresh_store && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
   table_name_ = table().traits().name;
   writer_queue_ = WriterQueue::at(connection().real_path());
@@ -215,14 +216,15 @@ bool Store::open_once(bool damage_seen) {
   session_->had_wal_at_open = had_wal_at_open;
   if (options_.mode != OpenMode::read_only) report_losses(*this, recovery);
   reserve().maintain();
-  if (!recovery.fresh) return false;
+  if (!recovery.started_fresh_store) return false;
   has_appended_ = false;
-  if (!recovery.set_aside.empty()) notes::kQuarantined.write(*this, recovery.set_aside);
+  if (!recovery.damaged_file_path.empty()) notes::kQuarantined.write(*this, recovery.damaged_file_path);
   if (options_.log)
-    options_.log(LogLevel::error,
-                 "'" + options_.path + "' was " +
-                     (recovery.set_aside.empty() ? "empty" : "damaged; it is kept as '" + recovery.set_aside + "'") +
-                     ", a fresh store was started");
+    options_.log(LogLevel::error, "'" + options_.path + "' was " +
+                                      (recovery.damaged_file_path.empty()
+                                           ? "empty"
+                                           : "damaged; it is kept as '" + recovery.damaged_file_path + "'") +
+                                      ", a fresh store was started");
   return true;
 }
 
@@ -287,8 +289,8 @@ void Store::check_integrity_once() {
   if (!options_.salvage || !is_recovery_enabled() || work_nesting_depth_ > 1 || is_clean_stop_trusted_ ||
       writer_queue_->is_verified)
     return;
-  if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::routine))
-    throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
+  if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::own_tables))
+    throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->description);
   writer_queue_->is_verified = true;
 }
 
@@ -307,8 +309,8 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
   for (Duration rest{0};; patience -= rest) {
     std::this_thread::sleep_for(rest);
     WriteTransaction transaction(connection());
-    PacedLockScope hold(*writer_queue_, connection(), session_->mark);
-    rest = std::min(hold.rest(), patience);
+    PacedLockScope hold(*writer_queue_, connection(), session_->high_water_mark);
+    rest = std::min(hold.pause_duration(), patience);
     if (rest > Duration{0}) continue;
     try {
       reserve().begin(draw);
@@ -319,9 +321,9 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
       hold.before_commit();
       transaction.commit();
       has_appended_ = has_appended_ || purpose == Purpose::append;
-      session_->mark.raise(last_id);
+      session_->high_water_mark.raise(last_id);
     } catch (...) {
-      table().rolled_back();
+      table().on_rollback();
       reserve().restore_before_rollback();
       throw;
     }
@@ -358,7 +360,7 @@ void Store::transact_in_writer_queue(Purpose purpose, const Task& work) {
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::full || !reserve().is_low()) throw;
       scanner().start_over();  // Its cursors have passed events whose claim was rolled back.
-      const bool emptied = reserve().empty_wal();
+      const bool emptied = reserve().truncate_wal();
       // While a reader pins the WAL, new events would use up the reserve.
       if (!draw && (emptied || purpose != Purpose::append)) continue;
       was_disk_full_ = emptied;
@@ -384,14 +386,15 @@ std::size_t Store::fitting(std::size_t most, LastResort last_resort, const std::
   }
 }
 
-void Store::start_over() {
+void Store::reset_claim_cursors() {
   scanner().start_over();
-  session_->changed = true;
+  session_->changed_since_last_claim = true;
 }
 
 bool Store::wait_for_work(Duration timeout) {
   return guarded("wait", [&] {
-    if (std::exchange(session_->changed, false) || session_->data_version_at_last_claim < 0) return true;
+    if (std::exchange(session_->changed_since_last_claim, false) || session_->data_version_at_last_claim < 0)
+      return true;
     return wakeup_.wait(connection(), session_->data_version_at_last_claim, timeout);
   });
 }

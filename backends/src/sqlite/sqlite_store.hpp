@@ -25,12 +25,12 @@ namespace waybill::sqlite {
 /// Holds the writes that one connection has deferred under SqliteProfile::device. Each sync costs a disk block or more.
 struct DeferredWrites {
   /// A claim that was handed out without being written: see ClaimRequest::probe.
-  struct Probe {
+  struct UnwrittenClaim {
     Token token;
-    DeliveryState claimed;
+    DeliveryState claimed_state;
   };
 
-  std::optional<Probe> probe{};
+  std::optional<UnwrittenClaim> unwritten_claim{};
   /// The id of the newest event when a settlement was last left unsynced. Appending a newer event syncs it.
   std::int64_t newest_id_at_unsynced_settlement{0};
 };
@@ -49,7 +49,7 @@ class Store final : public backends::OpenStore {
   struct Session {
     explicit Session(const SqliteOptions& options);
     Connection connection;
-    HighWaterMark mark;
+    HighWaterMark high_water_mark;
     DiskReserve reserve;
     std::unique_ptr<backends::Table> table;
     ClaimScanner scanner;
@@ -57,7 +57,7 @@ class Store final : public backends::OpenStore {
     int total_changes_at_last_claim{0};              ///< The rows that this connection had changed by then.
     std::size_t claim_limit_on_full_disk{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
     bool published_index{false};                     ///< The index for replays is known to exist.
-    bool changed{true};                              ///< This connection has changed something since its last claim.
+    bool changed_since_last_claim{true};             ///< This connection has changed something since its last claim.
     bool had_wal_at_open{false};              ///< The file had a WAL when it was opened, so it had not been closed.
     std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
     std::size_t removals_owed{0};             ///< How many more to remove to stay ahead of the writers.
@@ -72,7 +72,7 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] const SqliteOptions& requested_options() const noexcept { return requested_options_; }
   /// Rereads and applies the rules if the store has limits, since those make it delete events. Call it outside of other
   /// work.
-  void follow_rules();
+  void reload_rules();
   [[nodiscard]] StoreTraits traits() const;
   [[nodiscard]] Session& session() { return *session_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
@@ -83,7 +83,7 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] bool keeps_attempts() { return options_.attempts != 0 && !reserve().may_lack_room_to_deliver(); }
   [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
   backends::Table& table() override { return *session_->table; }
-  void start_over() override;
+  void reset_claim_cursors() override;
   [[nodiscard]] Timestamp now() const { return options_.clock->now(); }
   bool wait_for_work(Duration timeout);
   void wait_for_commit(Duration timeout);
@@ -127,7 +127,7 @@ class Store final : public backends::OpenStore {
 
   SqliteOptions requested_options_;
   RuleValues rule_values_;                 ///< The option values after the rules were applied.
-  std::optional<std::string> rules_note_;  ///< The rules' metadata entry as follow_rules() last read it.
+  std::optional<std::string> rules_note_;  ///< The rules' metadata entry as reload_rules() last read it.
   SqliteOptions options_;
   bool is_clean_stop_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
   std::unique_ptr<Session> session_;

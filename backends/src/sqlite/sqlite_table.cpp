@@ -102,10 +102,10 @@ class SqliteOwnTable final : public backends::OwnTable {
     if (unfinished_count_) changes_at_last_count_ = change_counters();
     return results;
   }
-  void rolled_back() noexcept override { unfinished_count_.reset(); }
+  void on_rollback() noexcept override { unfinished_count_.reset(); }
   std::vector<Finding> findings() override { return outbox_findings(rows()); }
   std::vector<Finding> writer_findings() override {
-    return with_disk_finding(own_writer_findings(rows(), shape_rules()), connection_);
+    return with_disk_finding(own_writer_findings(rows(), drift_check_rules()), connection_);
   }
   void add_own_counters(Stats& stats) override {
     if (stats.dropped != 0) stats.dropped_by_class = dropped_by_class(rows());
@@ -152,7 +152,7 @@ class SqliteAdoptedTable final : public backends::AdoptedStore {
 
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = AdoptedStore::writer_findings();
-    for (Finding& finding : own_writer_findings(upkeep(), shape_rules())) findings.push_back(std::move(finding));
+    for (Finding& finding : own_writer_findings(upkeep(), drift_check_rules())) findings.push_back(std::move(finding));
     return with_disk_finding(std::move(findings), connection_);
   }
 

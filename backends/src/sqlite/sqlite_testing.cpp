@@ -40,7 +40,7 @@ class OutboxMirror {
   OutboxMirror(sqlite3* connection, std::shared_ptr<MemoryDatabase> copy)
       : connection_(connection), memory_copy_(std::move(copy)) {
     sqlite::driver_of(connection_).execute(kCreateChangeTriggersSql, "watch the outbox");
-    memory_copy_->table.changed.emplace();
+    memory_copy_->table.changed_ids.emplace();
   }
 
   /// Does nothing within a transaction, of which a real relay with its own connection would see nothing.
@@ -54,8 +54,8 @@ class OutboxMirror {
       write_rows(statements);
       statements.get("DELETE FROM waybill_test_changes").run();
     });
-    memory_copy_->table.changed.emplace();
-    synced_unsettled_count_ = memory_copy_->table.unsettled();
+    memory_copy_->table.changed_ids.emplace();
+    synced_unsettled_count_ = memory_copy_->table.unsettled_count();
     synced_total_changes_ = sqlite3_total_changes(connection_);
   }
 
@@ -66,7 +66,8 @@ class OutboxMirror {
     if (sqlite3_get_autocommit(connection_) == 0)
       throw StorageError(ErrorCode::invalid, "a transaction is still open; commit or roll back before the relay runs");
     if (synced_total_changes_ != sqlite3_total_changes(connection_) ||
-        synced_unsettled_count_ != memory_copy_->table.unsettled() || synced_purged_count_ != memory_copy_->purged ||
+        synced_unsettled_count_ != memory_copy_->table.unsettled_count() ||
+        synced_purged_count_ != memory_copy_->purged ||
         synced_data_version_ != sqlite::Statements(sqlite::driver_of(connection_)).integer("PRAGMA data_version"))
       sync();
   }
@@ -144,7 +145,7 @@ class OutboxMirror {
     memory_copy_->table.insert(std::make_unique<MemoryTable::Row>(MemoryTable::Row{std::move(*row)}));
     memory_copy_->by_number.emplace(memory_copy_->table.at(id).event_no, &memory_copy_->table.at(id));
     memory_copy_->last_id = std::max(memory_copy_->last_id, id);
-    memory_copy_->table.changed->erase(id);
+    memory_copy_->table.changed_ids->erase(id);
   }
 
   void forget(std::int64_t id) {
@@ -158,7 +159,7 @@ class OutboxMirror {
   // Writes the delivery state of the events that have changed in the copy to their rows, and deletes the rows of purged
   // ones. An archived event keeps its row until it is purged, so that its number stays taken.
   void write_rows(sqlite::Statements& statements) {
-    IdSet& ids = *memory_copy_->table.changed;
+    IdSet& ids = *memory_copy_->table.changed_ids;
     if (std::exchange(synced_purged_count_, memory_copy_->purged) != memory_copy_->purged)
       for (const auto& known : synced_rows_)
         if (memory_copy_->find(known.second.event_no) == nullptr) ids.insert(known.first);

@@ -74,7 +74,7 @@ WalIndex wal_index_of(sqlite3_file* database) {
   const volatile std::uint32_t* words = index_block(database, 0);
   if (words == nullptr || words[0] != kVersion) return {};
   // The words iChange, mxFrame, nPage and nBackfill.
-  return {.is_known = true, .commits = words[2], .frames = words[4], .pages = words[5], .moved = words[24]};
+  return {.is_known = true, .commits = words[2], .frames = words[4], .page_count = words[5], .moved = words[24]};
 }
 
 WalIndex consistent_wal_index_of(sqlite3_file* database) {

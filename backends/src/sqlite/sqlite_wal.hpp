@@ -28,11 +28,11 @@ inline constexpr int kWalWriteLock = 0;  ///< Its number for xShmLock.
 [[nodiscard]] std::int64_t size_of(sqlite3_file* file);
 
 struct WalIndex {
-  bool is_known{false};      ///< There is an index, of a format that this build knows.
-  std::uint32_t commits{0};  ///< Counts the commits of all connections, and wraps around.
-  std::uint32_t frames{0};   ///< The frames up to the last commit.
-  std::uint32_t pages{0};    ///< The size of the database after that commit.
-  std::uint32_t moved{0};    ///< How many frames a checkpoint has copied to the database file.
+  bool is_known{false};         ///< There is an index, of a format that this build knows.
+  std::uint32_t commits{0};     ///< Counts the commits of all connections, and wraps around.
+  std::uint32_t frames{0};      ///< The frames up to the last commit.
+  std::uint32_t page_count{0};  ///< The size of the database after that commit.
+  std::uint32_t moved{0};       ///< How many frames a checkpoint has copied to the database file.
   bool operator==(const WalIndex&) const = default;
 };
 /// Call it on a database in WAL mode. Without the write lock, its figures may be of different moments.

@@ -24,7 +24,7 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
       store.scanner().note_commit();
       store.scanner().note_change();
     }
-    store.session().changed = false;
+    store.session().changed_since_last_claim = false;
     return found;
   });
 }

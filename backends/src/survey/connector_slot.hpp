@@ -11,7 +11,8 @@ namespace waybill::survey {
 
 /// Returns the slot that `wanted` names, or else the connector's. Throws ConfigError if the user has to tell which that
 /// is: a wrong slot would be taken from its reader, and one that is passed over may hold events that no table has.
-[[nodiscard]] inline std::optional<ForeignSlot> connector_slot(const OtherReaders& others, const std::string* wanted) {
+[[nodiscard]] inline std::optional<ForeignSlot> connector_slot(const ForeignReplication& others,
+                                                               const std::string* wanted) {
   const std::vector<ForeignSlot>& slots = others.slots;
   if (wanted != nullptr) {
     auto found = std::ranges::find(slots, *wanted, &ForeignSlot::name);
@@ -30,7 +31,7 @@ namespace waybill::survey {
 }
 
 /// The server does not record with which publication a slot is read. Throws ConfigError if there are several.
-[[nodiscard]] inline std::string connector_publication(const OtherReaders& others) {
+[[nodiscard]] inline std::string connector_publication(const ForeignReplication& others) {
   if (others.publications.size() == 1) return others.publications.front();
   throw ConfigError("several publications have the outbox; add publication=" +
                     backends::list_of(others.publications, " or publication=") +

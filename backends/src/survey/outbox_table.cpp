@@ -31,7 +31,7 @@ TableModel layout_model_for_table(const std::string& layout, const std::string& 
 }
 
 /// MySQL answers `denied` for any name, also one that no table has, to an account with rights on single tables.
-bool sees_table(Statements& statements, const std::string& name) {
+bool is_table_visible(Statements& statements, const std::string& name) {
   return backends::tolerating({ErrorCode::denied}, [&] { return backends::has_table(statements, name); });
 }
 
@@ -39,7 +39,7 @@ FoundOutbox own_outbox(Statements& statements) {
   const auto is_application_owned = [&] {
     return backends::schema_version(statements) == 0 || notes::kApplicationsOutbox.exists(statements);
   };
-  const bool table_exists = sees_table(statements, kOwnOutbox);
+  const bool table_exists = is_table_visible(statements, kOwnOutbox);
   return {.table_exists = table_exists,
           .is_application_owned = table_exists && backends::tolerating({ErrorCode::denied}, is_application_owned)};
 }
@@ -53,7 +53,7 @@ std::optional<TableModel> model_with_separate_delivery(Statements& statements, c
   TableModel second = chosen;
   second.delivery_table += "_" + backends::short_hash_of(table);
   const auto is_taken = [&] { return backends::is_delivery_table_taken(statements, chosen); };
-  if (sees_table(statements, second.delivery_table) || backends::tolerating({ErrorCode::denied}, is_taken))
+  if (is_table_visible(statements, second.delivery_table) || backends::tolerating({ErrorCode::denied}, is_taken))
     return second;
   return std::nullopt;
 }
@@ -81,8 +81,9 @@ bool is_auxiliary_table(const std::string& name) {
 [[noreturn]] void throw_ambiguous_outbox(const std::vector<FoundOutbox>& tables) {
   std::vector<std::string> choices;
   for (const FoundOutbox& one : tables)
-    choices.push_back(one.described ? one.name + " (layout " + one.layout + ", by a [table] section in --config)"
-                                    : one.name + " (table=" + (one.layout.empty() ? one.name : one.layout) + ")");
+    choices.push_back(one.explicit_mapping
+                          ? one.name + " (layout " + one.layout + ", by a [table] section in --config)"
+                          : one.name + " (table=" + (one.layout.empty() ? one.name : one.layout) + ")");
   throw ConfigError("the database has several outbox tables; choose one in the store's URL: " +
                     backends::list_of(choices));
 }
@@ -111,13 +112,13 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
   return {.name = facts.name,
           .table_exists = true,
           .layout = is_described || !layout.empty() ? chosen->layout : name,
-          .described = is_described ? described : std::nullopt,
+          .explicit_mapping = is_described ? described : std::nullopt,
           .is_existing_table = true,
-          .has_delivery_table = sees_table(statements, second.value_or(model).delivery_table),
-          .status = status == model.columns.end() ? "" : status->second,
+          .has_delivery_table = is_table_visible(statements, second.value_or(model).delivery_table),
+          .status_column = status == model.columns.end() ? "" : status->second,
           .has_topic =
               model.columns.contains("topic") || model.constants.contains("topic") || model.paths.contains("topic"),
-          .filter = model.filter,
+          .row_filter = model.filter,
           .model_with_own_delivery_table = second,
           .has_integer_key = key != nullptr && backends::holds_integers(*key)};
 }
@@ -142,7 +143,7 @@ FoundOutbox search_outbox(ISurveyedDatabase& database) {
   }
   // `init` also creates Waybill's own table when it adopts another, so its existence then says nothing.
   const FoundOutbox own = named_outbox(statements, kOwnOutbox, std::nullopt);
-  const bool has_adopted = sees_table(statements, TableModel{}.delivery_table);
+  const bool has_adopted = is_table_visible(statements, TableModel{}.delivery_table);
   if (own.table_exists && !has_adopted) tables.push_back(own);
   if (tables.size() > 1) throw_ambiguous_outbox(tables);
   if (tables.empty() && !unknown.empty()) throw_unknown_layout(statements, unknown.front());

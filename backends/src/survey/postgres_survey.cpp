@@ -80,9 +80,9 @@ class SurveyedPostgres final : public ISurveyedDatabase {
   }
 
   // A slot with the plugin pgoutput sees the table only through a publication, so without one it does not count.
-  std::optional<OtherReaders> other_readers(const std::string& table) override {
+  std::optional<ForeignReplication> foreign_replication(const std::string& table) override {
     const std::string quoted = statements().driver().dialect->quoted_table(table);
-    OtherReaders others{.publications = texts_of(statements().get(kForeignPublicationsSql).add(quoted))};
+    ForeignReplication others{.publications = texts_of(statements().get(kForeignPublicationsSql).add(quoted))};
     const bool has_debeziums = others.publications == std::vector<std::string>{"dbz_publication"};
     for (const backends::Query row(statements().get(kForeignSlotsSql)); row->next();)
       if (row->text(1) != "pgoutput" || !others.publications.empty())

@@ -57,7 +57,7 @@ LogSurvey survey_log([[maybe_unused]] const Url& url, [[maybe_unused]] const Fou
   std::erase_if(log.url.query, [&](const auto& option) {
     return std::none_of(specs.begin(), specs.end(), [&](const OptionSpec& one) { return one.name == option.first; });
   });
-  log.findings = open_log(log.url.to_string(), outbox.described)->diagnose();
+  log.findings = open_log(log.url.to_string(), outbox.explicit_mapping)->diagnose();
   const auto error = std::find_if(log.findings.begin(), log.findings.end(),
                                   [](const Finding& one) { return one.level == Finding::Level::error; });
   log.obstacle = error == log.findings.end() ? Finding{} : *error;
@@ -105,7 +105,7 @@ class Survey {
     if (needs_log && log.findings.empty())
       throw ConfigError("slot= and publication= need an outbox table that is there, and a log that can be followed");
     result_.follows_log =
-        needs_log || (!has_status() && !outbox_.has_delivery_table && log.obstacle.level == Level::ok);
+        needs_log || (!has_status_column() && !outbox_.has_delivery_table && log.obstacle.level == Level::ok);
     if (result_.follows_log) {
       url_ = log.url;
       // The server's replica will do for its log, and what a relay would write there does not count.
@@ -131,7 +131,7 @@ class Survey {
     result_.findings.push_back(std::move(finding));
   }
 
-  [[nodiscard]] bool has_status() const { return !outbox_.status.empty(); }
+  [[nodiscard]] bool has_status_column() const { return !outbox_.status_column.empty(); }
 
   void choose_table() {
     const std::string* named = url_.option("table");
@@ -140,8 +140,9 @@ class Survey {
     outbox_ = is_given ? named_outbox(database_->statements(), named != nullptr ? *named : "", context_.table,
                                       layout != nullptr ? *layout : "")
                        : search_outbox(*database_);
-    if (!is_given && outbox_.is_existing_table && !outbox_.described) url_.query.emplace_back("table", outbox_.layout);
-    result_.table = context_.table = outbox_.described;
+    if (!is_given && outbox_.is_existing_table && !outbox_.explicit_mapping)
+      url_.query.emplace_back("table", outbox_.layout);
+    result_.table = context_.table = outbox_.explicit_mapping;
     result_.table_name = outbox_.name;
     result_.has_topic = outbox_.has_topic;
     result_.has_integer_key = outbox_.has_integer_key;
@@ -152,12 +153,12 @@ class Survey {
                                                       : outbox_.name + " is there, with the layout " + outbox_.layout;
     add({Level::ok,
          "table",
-         seen + (outbox_.filter.empty() ? "" : "; its events are the rows with " + outbox_.filter),
+         seen + (outbox_.row_filter.empty() ? "" : "; its events are the rows with " + outbox_.row_filter),
          {}});
   }
 
   /// Returns the option `existing`, or an empty text if nobody has chosen.
-  [[nodiscard]] std::string existing() const {
+  [[nodiscard]] std::string existing_rows_option() const {
     if (context_.table && context_.table->skip_existing) return "skip";
     return url_.option("existing") != nullptr ? detail::folded(*url_.option("existing")) : "";
   }
@@ -166,11 +167,11 @@ class Survey {
   void find_connector() {
     if (!outbox_.table_exists || url_.scheme == "sqlite") return;
     const std::string* wanted = log_options_.option("slot");
-    if (wanted == nullptr && (has_status() || outbox_.has_delivery_table)) return;
-    if (const std::optional<OtherReaders> others = database_->other_readers(outbox_.name)) {
+    if (wanted == nullptr && (has_status_column() || outbox_.has_delivery_table)) return;
+    if (const std::optional<ForeignReplication> others = database_->foreign_replication(outbox_.name)) {
       if (const std::optional<ForeignSlot> slot = connector_slot(*others, wanted)) plan_slot_takeover(*slot, *others);
-    } else if (outbox_.layout == "debezium" && existing() != "deliver") {
-      result_.takeover = existing().empty() ? Takeover::unknown : Takeover::overlap;
+    } else if (outbox_.layout == "debezium" && existing_rows_option() != "deliver") {
+      result_.takeover = existing_rows_option().empty() ? Takeover::unknown : Takeover::overlap;
       if (result_.takeover == Takeover::overlap)
         add({Level::ok, "connector", "MySQL keeps no place for a connector, so the relay begins at its own", {}});
     }
@@ -178,10 +179,10 @@ class Survey {
 
   /// Puts the connector's slot and publication into the log's options, so that the relay goes on where the connector
   /// stops. If the slot can't be read, or the URL names another, the two have to overlap for a while instead.
-  void plan_slot_takeover(const ForeignSlot& slot, const OtherReaders& others) {
-    if (existing().empty()) url_.query.emplace_back("existing", "skip");
+  void plan_slot_takeover(const ForeignSlot& slot, const ForeignReplication& others) {
+    if (existing_rows_option().empty()) url_.query.emplace_back("existing", "skip");
     std::erase(log_options_.query, std::pair<std::string, std::string>{"slot", slot.name});
-    const std::string obstacle = log_options_.option("slot") != nullptr ? "the URL names another" : slot.obstacle;
+    const std::string obstacle = log_options_.option("slot") != nullptr ? "the URL names another" : slot.why_unreadable;
     result_.takeover = obstacle.empty() ? Takeover::slot : Takeover::overlap;
     if (!obstacle.empty())
       return add({Level::warning, "connector", "slot " + slot.name + " is not taken over, since " + obstacle,
@@ -205,12 +206,12 @@ class Survey {
            {}});
     else if (result_.takeover == Takeover::none && outbox_.is_application_owned && !outbox_.has_delivery_table)
       add({Level::ok, "sender", "turn off whatever else sends its rows, or their events arrive twice", {}});
-    if (result_.takeover != Takeover::none && existing() == "skip")
+    if (result_.takeover != Takeover::none && existing_rows_option() == "skip")
       add({Level::ok,
            "existing",
            "the rows that are there are taken as sent by the connector, unless the URL says existing=deliver",
            {}});
-    if (!has_status() && !outbox_.has_delivery_table && existing().empty())
+    if (!has_status_column() && !outbox_.has_delivery_table && existing_rows_option().empty())
       add({Level::ok,
            "existing",
            "the rows that are there will be delivered too, unless the URL says existing=skip",
@@ -236,7 +237,8 @@ class Survey {
         if (finding.name == "rights") add(std::move(finding));
       return;
     }
-    for (Finding& finding : database_->check_init_privileges(outbox_.name, outbox_.status)) add(std::move(finding));
+    for (Finding& finding : database_->check_init_privileges(outbox_.name, outbox_.status_column))
+      add(std::move(finding));
   }
 
   /// Adds the server's zone to the URL if it is not UTC, and the store is a new one on Waybill's own table. An
@@ -277,7 +279,7 @@ class Survey {
       result_.reason = "the URL names a " + log_options_.query.front().first;
     } else if (result_.follows_log) {
       result_.reason = "the table has no status, so polling would need a trigger on it";
-    } else if (has_status()) {
+    } else if (has_status_column()) {
       result_.reason = url_.scheme == "sqlite"
                            ? "SQLite has no log, and a commit wakes the relay"
                            : "it has a status, so your SQL sees each event's state, and no log has to be kept";

@@ -23,11 +23,11 @@ struct ServerZone {
 struct ForeignSlot {
   std::string name;
   bool belongs_to_debezium{false};  ///< Its reader, its name, its plugin or the table's publication says so.
-  std::string obstacle{};           ///< Says why Waybill can't read it, or is empty.
+  std::string why_unreadable{};     ///< Says why Waybill can't read it, or is empty.
 };
 
 /// What other programs have on the server to read a table's inserts.
-struct OtherReaders {
+struct ForeignReplication {
   std::vector<ForeignSlot> slots{};
   std::vector<std::string> publications{};
 };
@@ -43,7 +43,9 @@ class ISurveyedDatabase {
   /// Returns the server's zone where Waybill's own tables keep times without a zone, as on MySQL, and else nothing.
   [[nodiscard]] virtual std::optional<ServerZone> zone() { return std::nullopt; }
   /// Returns nothing unless the server keeps a place in its log for each reader, as PostgreSQL does with its slots.
-  [[nodiscard]] virtual std::optional<OtherReaders> other_readers(const std::string& /*table*/) { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<ForeignReplication> foreign_replication(const std::string& /*table*/) {
+    return std::nullopt;
+  }
   /// Says whether this account could run `init` and then deliver from the table, which may be yet to be created. An
   /// empty `status` column means that the table is never updated.
   [[nodiscard]] virtual std::vector<Finding> check_init_privileges(const std::string& table,

@@ -137,15 +137,15 @@ class EndpointBreakers {
   using Entries = std::map<Endpoint, Entry>;
 
   /// Returns how many events may be sent to the endpoint now.
-  [[nodiscard]] std::size_t allowance(const Entries::value_type& one, Timestamp now) const;
-  [[nodiscard]] PausedEndpoint shown(const Entries::value_type& one) const;
+  [[nodiscard]] std::size_t allowed_event_count(const Entries::value_type& one, Timestamp now) const;
+  [[nodiscard]] PausedEndpoint to_paused_endpoint(const Entries::value_type& one) const;
   /// Returns nullptr if there is no room for another.
   [[nodiscard]] Entry* entry_of(const FailureUnit& unit);
   void describe_failing(DestinationState& state) const;
   /// Gives the shared probe to the next endpoint that waits for it.
-  void pass_turn(Timestamp now);
+  void rotate_host_probe(Timestamp now);
   /// Pauses or resumes each event's endpoint according to its outcome.
-  void sort_out(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now, News& news);
+  void apply_outcomes(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now, News& news);
   void pause(const Endpoint& endpoint, const Outcome& outcome, Timestamp now, News& news);
   void resume(const Endpoint& endpoint, Timestamp now, News& news);
 

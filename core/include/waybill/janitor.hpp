@@ -61,16 +61,16 @@ class Janitor {
 
  private:
   // The "turn" is the lease, kept in a metadata entry, by which one of several cleaners reserves the work.
-  // is_anothers() takes that entry's text. hold_turn() takes or renews the turn, and returns false if another cleaner
-  // has it.
-  [[nodiscard]] bool is_anothers(const std::string& turn);
-  [[nodiscard]] bool hold_turn();
+  // is_leased_by_other() takes that entry's text. acquire_or_renew_lease() takes or renews the turn, and returns false
+  // if another cleaner has it.
+  [[nodiscard]] bool is_leased_by_other(const std::string& turn);
+  [[nodiscard]] bool acquire_or_renew_lease();
   /// Pauses between two steps and renews the turn. Returns false if the pass has to end.
-  [[nodiscard]] bool go_on_after(Duration pause);
+  [[nodiscard]] bool pause_and_renew_lease(Duration pause);
   /// Returns the age from which events are removed under the store's present rules, or nullopt if none are.
-  [[nodiscard]] std::optional<Duration> age_now(Removal removal);
+  [[nodiscard]] std::optional<Duration> current_retention_age(Removal removal);
   void remove(Removal removal, std::size_t& total);
-  void count_days(std::size_t& total);
+  void roll_up_daily_counts(std::size_t& total);
 
   IEventRepository& store_;
   IStoreCare* store_maintenance_;

@@ -64,7 +64,7 @@ std::optional<Timestamp> oldest_wait_after_delivery_records(
                                                  [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
   if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
   // The query starts after the last record's first event. So it returns the record's other events, and then one more.
-  const auto count = static_cast<std::size_t>(last->events);
+  const auto count = static_cast<std::size_t>(last->event_count);
   const std::vector<Event> events = store.query(unfinished_events(), {count, false, last->first.id, false});
   if (events.empty() || events.size() < count) return std::nullopt;
   return waiting_since(events.back());
@@ -75,7 +75,7 @@ void subtract_recorded_deliveries(IEventRepository& store, const std::vector<wri
                                   StoreCounts& counts) {
   Backlog& backlog = counts.backlog;
   counts.unwritten = 0;
-  for (const write_once::DeliveryRecordName& record : records) counts.unwritten += record.events;
+  for (const write_once::DeliveryRecordName& record : records) counts.unwritten += record.event_count;
   counts.unwritten = std::min(counts.unwritten, backlog.pending);
   if (counts.unwritten == 0) return;
   backlog.pending -= counts.unwritten;

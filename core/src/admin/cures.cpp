@@ -70,7 +70,7 @@ class AdviceWriter {
         event_arguments_((destination_.is_subscription ? "--subscription " + destination_key_ + " " : "") +
                          shell_operand(problem.event_no)) {}
 
-  [[nodiscard]] std::string text() const {
+  [[nodiscard]] std::string advice_text() const {
     using enum Problem::Kind;
     switch (problem_.kind) {
       case no_relay:
@@ -194,7 +194,7 @@ class AdviceWriter {
 }  // namespace
 
 std::string cure_for(const Problem& problem, const CommandSpelling& spell) {
-  return AdviceWriter(problem, spell).text();
+  return AdviceWriter(problem, spell).advice_text();
 }
 
 std::string_view cure_for(std::string_view error) {

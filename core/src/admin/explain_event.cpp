@@ -116,7 +116,7 @@ class EventExplainer {
 void explain_for_route(StoreInspector& inspector, const Event& event, std::vector<Explanation>& explanations) {
   const RouteState* route = inspector.route_of(event);
   std::optional<DestinationHealth> destination;
-  if (route != nullptr) destination = destination_of(*route, 0);
+  if (route != nullptr) destination = destination_health_of(*route, 0);
   EventExplainer explainer(inspector, event, std::move(destination));
   const bool is_held = event.publish_status == Status::in_progress && event.lock_until > inspector.now();
   if (explainer.explain_own_state() || is_held) return explainer.finish(explanations);
@@ -151,7 +151,8 @@ void explain_for_subscription(StoreInspector& inspector, Event event, const Deli
     explainer.add(Explanation{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
   explainer.explain_outage();
   if (const subscribed::BatchLease& lease = condition.lease;
-      lease.is_exclusive || std::find(lease.batch.begin(), lease.batch.end(), event.id) != lease.batch.end())
+      lease.covers_whole_subscription ||
+      std::find(lease.event_ids.begin(), lease.event_ids.end(), event.id) != lease.event_ids.end())
     explainer.add(inspector.stale_lease_problem_of(condition));
   condition.stats.oldest = event.create_time;
   if (!has_relay && !inspector.does_unlisted_relay_serve(condition.stats)) explainer.explain_missing_relay();

@@ -52,7 +52,7 @@ class FailureGrouper {
   }
 
   /// Adds the event that group_key_of() saw last.
-  void count(const EventSummary& event, FailureGroup& group) const {
+  void add_to_group(const EventSummary& event, FailureGroup& group) const {
     if (group.count++ == 0) {
       group.subscription = subscription_;
       group.dead = event.dead;
@@ -154,7 +154,8 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
                   [&](const EventSummary& event) {
                     if (!search.passes(event)) return true;
                     ++result.others;
-                    if (FailureGroup* group = group_of(grouping.group_key_of(event))) grouping.count(event, *group);
+                    if (FailureGroup* group = group_of(grouping.group_key_of(event)))
+                      grouping.add_to_group(event, *group);
                     return true;
                   });
     }

@@ -32,7 +32,7 @@ constexpr Duration kSuspectAfter = std::chrono::minutes{1};       // A receiver 
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
 bool has_due_events(admin::StoreInspector& inspector) {
-  const std::vector<Event>& waiting = inspector.sample();
+  const std::vector<Event>& waiting = inspector.backlog_sample();
   return std::any_of(waiting.begin(), waiting.end(), [&](const Event& event) {
     return event.publish_status == Status::in_progress || is_due(event, inspector.now());
   });
@@ -76,7 +76,7 @@ void mark_destinations_without_relay(admin::StoreInspector& inspector, const Sto
 /// Adds `not_due` for each route that has events at the front of the backlog, none of which is due.
 void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health) {
   std::vector<Timestamp> first_due(health.routes.size(), Timestamp::max());
-  for (const Event& event : inspector.sample()) {
+  for (const Event& event : inspector.backlog_sample()) {
     const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
     if (at == first_due.size()) continue;
     const bool waits = event.publish_status != Status::in_progress && event.next_retry_time;
@@ -94,7 +94,7 @@ void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health)
 /// Sets each route's oldest waiting event from the sample. No time is earlier than `oldest`, that of the whole backlog,
 /// which is already corrected for the writers' time zone and for unwritten events.
 void find_oldest_events(admin::StoreInspector& inspector, Timestamp oldest, StoreHealth& health) {
-  for (const Event& event : inspector.sample()) {
+  for (const Event& event : inspector.backlog_sample()) {
     const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
     if (at == health.routes.size() || (is_scheduled(event) && !is_due(event, inspector.now()))) continue;
     DestinationHealth& route = health.routes[at];
@@ -285,7 +285,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   const std::vector<std::uint64_t> backlog = backlog_by_route(counts, filter_of(inspector.routes()));
   if (!inspector.routes().empty()) health.unroutable = backlog.back();
   for (const RouteState& route : inspector.routes())
-    health.routes.push_back(admin::destination_of(route, backlog[health.routes.size()]));
+    health.routes.push_back(admin::destination_health_of(route, backlog[health.routes.size()]));
   for (const SubscriptionStats& one : counts.subscriptions) health.subscriptions.push_back(destination_of(one));
 
   mark_destinations_without_relay(inspector, counts, health);

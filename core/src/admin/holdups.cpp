@@ -78,7 +78,7 @@ StoreInspector::StoreInspector(IEventRepository& store, std::vector<RouteState> 
   for (RouteState& route : routes_) estimate_next_tries(route, now_);
 }
 
-const std::vector<Event>& StoreInspector::sample() {
+const std::vector<Event>& StoreInspector::backlog_sample() {
   if (!backlog_sample_) backlog_sample_ = store_.sample_backlog(kBacklogSampleSize);
   return *backlog_sample_;
 }
@@ -115,7 +115,7 @@ bool StoreInspector::delivery_implies_unlisted_relay(std::optional<Timestamp> de
 }
 
 bool StoreInspector::do_unlisted_relays_deliver() {
-  const std::vector<Event>& waiting = sample();
+  const std::vector<Event>& waiting = backlog_sample();
   if (waiting.empty()) return false;
   for (const Event& event : waiting)
     if (event.publish_status == Status::in_progress && event.lock_until > now_ &&
@@ -205,10 +205,10 @@ std::optional<Explanation> StoreInspector::explain_partition(const Event& event,
 std::optional<Problem> StoreInspector::stale_lease_problem_of(
     const subscribed::SubscriptionHealth& subscription) const {
   const std::string& owner = subscription.stats.served_by;
-  if (owner.empty() || !is_lease_abandoned(relay_of_lease_owner(owner), subscription.lease.time)) return std::nullopt;
-  Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.time.until, .holder = owner};
+  if (owner.empty() || !is_lease_abandoned(relay_of_lease_owner(owner), subscription.lease.period)) return std::nullopt;
+  Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.period.until, .holder = owner};
   problem.detail = "deliveries to " + subscription.stats.subscription.name + " are leased until " +
-                   format_time(subscription.lease.time.until) + " to " + owner + ", which seems to be gone";
+                   format_time(subscription.lease.period.until) + " to " + owner + ", which seems to be gone";
   return problem;
 }
 
@@ -253,18 +253,19 @@ Explanation StoreInspector::explain_ordering_wait(const Event& predecessor) cons
 // Dead events are not in the sample. To list them, a store must read all events that wait for a retry. Where those are
 // many, it is asked about a few aggregates instead.
 std::vector<Event> StoreInspector::read_blocking_dead_events(bool& may_lack_some) {
-  if (sample().empty() || std::none_of(routes_.begin(), routes_.end(), is_blocked_by_dead_events)) return {};
+  if (backlog_sample().empty() || std::none_of(routes_.begin(), routes_.end(), is_blocked_by_dead_events)) return {};
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
-  const auto retried = static_cast<std::size_t>(std::count_if(sample().begin(), sample().end(), is_failed));
+  const auto retried =
+      static_cast<std::size_t>(std::count_if(backlog_sample().begin(), backlog_sample().end(), is_failed));
   EventFilter filter;
   filter.statuses = {Status::failed};
   filter.dead = true;
-  const bool are_many_retried = sample().size() >= kBacklogSampleSize && retried > kBacklogSampleSize / 2;
+  const bool are_many_retried = backlog_sample().size() >= kBacklogSampleSize && retried > kBacklogSampleSize / 2;
   std::vector<Event> dead;
   if (!are_many_retried) dead = store_.query(filter, {kBacklogSampleSize, false, {}, false});
   may_lack_some = are_many_retried || dead.size() == kBacklogSampleSize;
   std::size_t queries_left = may_lack_some ? max_aggregates_to_query(store_) : 0;
-  for (const Event& event : sample()) {
+  for (const Event& event : backlog_sample()) {
     const RouteState* route = route_of(event);
     if (queries_left == 0 || route == nullptr || !is_blocked_by_dead_events(*route) || !is_claimable(event, now_))
       continue;
@@ -278,7 +279,7 @@ std::vector<Event> StoreInspector::read_blocking_dead_events(bool& may_lack_some
 // Reads some events that wait for a retry, if the sample has none. That of an adopted table may hold only new events.
 std::vector<Event> StoreInspector::retrying_events_beyond_sample() {
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
-  if (std::any_of(sample().begin(), sample().end(), is_failed)) return {};
+  if (std::any_of(backlog_sample().begin(), backlog_sample().end(), is_failed)) return {};
   EventFilter filter;
   filter.statuses = {Status::failed};
   filter.dead = false;
@@ -319,7 +320,7 @@ void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> de
     count_towards_problem(*std::move(holdup), destinations[static_cast<std::size_t>(route_of(event) - routes_.data())],
                           found);
   };
-  for (const Event& event : sample()) {
+  for (const Event& event : backlog_sample()) {
     const RouteState* route = route_of(event);
     Aggregate& state_of_aggregate = aggregates[{event.aggregate_type, event.aggregate_id}];
     if (state_of_aggregate.waiting == nullptr && is_blocker(event)) state_of_aggregate.waiting = &event;
@@ -337,12 +338,12 @@ void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> de
     count(event, head != nullptr ? explain_ordering_wait(*head) : explain_partition(event, *route));
   }
   // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.
-  const bool is_full = sample().size() >= kBacklogSampleSize;
+  const bool is_full = backlog_sample().size() >= kBacklogSampleSize;
   const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
   std::size_t queries_left =
       is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? max_aggregates_to_query(store_) : 0;
   const std::vector<Event> retried = queries_left > 0 ? retrying_events_beyond_sample() : std::vector<Event>{};
-  for (const std::vector<Event>* heads : {&dead, &sample(), &retried})
+  for (const std::vector<Event>* heads : {&dead, &backlog_sample(), &retried})
     for (const Event& head : *heads) {
       if (queries_left == 0 || head.publish_status != Status::failed || !is_blocker(head)) continue;
       if (std::exchange(aggregates[{head.aggregate_type, head.aggregate_id}].is_counted, true)) continue;
@@ -365,10 +366,11 @@ void StoreInspector::add_blockage_problems(const subscribed::SubscriptionHealth&
     return problems.emplace_back(std::move(problem));
   };
   if (std::optional<Problem> lease = stale_lease_problem_of(subscription))
-    add(*std::move(lease), subscription.lease.is_exclusive ? destination.backlog : subscription.lease.batch.size());
+    add(*std::move(lease),
+        subscription.lease.covers_whole_subscription ? destination.backlog : subscription.lease.event_ids.size());
   if (!subscription.blocker || !is_blocker(*subscription.blocker)) return;
-  Problem& blocked = add(explain_ordering_wait(*subscription.blocker), subscription.behind);
-  blocked.is_sampled = subscription.may_have_more;
+  Problem& blocked = add(explain_ordering_wait(*subscription.blocker), subscription.blocked_count);
+  blocked.is_sampled = subscription.may_have_more_blocked;
   reword_for_all_events(blocked, destination);
 }
 
@@ -379,7 +381,7 @@ DestinationHealth with_derived_status(DestinationHealth one) {
   return one;
 }
 
-DestinationHealth destination_of(RouteState route, std::uint64_t backlog) {
+DestinationHealth destination_health_of(RouteState route, std::uint64_t backlog) {
   if (route.paused && !route.paused->down_since) route.destination.next_try.reset();
   DestinationHealth one{
       false,       route.name, route.pattern.to_string(), DestinationHealth::Status::up, backlog, route.destination,
@@ -472,7 +474,7 @@ std::vector<Problem> find_blockage_problems(IEventRepository& store, const std::
   StoreInspector inspector(store, routes);
   std::vector<DestinationHealth> destinations;
   destinations.reserve(routes.size());
-  for (const RouteState& route : inspector.routes()) destinations.push_back(destination_of(route, 0));
+  for (const RouteState& route : inspector.routes()) destinations.push_back(destination_health_of(route, 0));
   std::vector<Problem> problems;
   inspector.add_blockage_problems(destinations, problems);
   if constexpr (kWithSubscriptions)

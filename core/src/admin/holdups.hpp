@@ -35,7 +35,7 @@ class StoreInspector {
   [[nodiscard]] const std::vector<RouteState>& routes() const noexcept { return routes_; }
   [[nodiscard]] const std::vector<ListedRelay>& relays() const noexcept { return relays_; }
   /// Returns the front of the backlog, which is read at the first call.
-  [[nodiscard]] const std::vector<Event>& sample();
+  [[nodiscard]] const std::vector<Event>& backlog_sample();
   /// Returns nullptr if no route takes the event.
   [[nodiscard]] const RouteState* route_of(const Event& event) const;
 
@@ -88,7 +88,7 @@ class StoreInspector {
 /// Gives a route or a subscription the status `failing`, `down` or `paused` if its state says so.
 [[nodiscard]] DestinationHealth with_derived_status(DestinationHealth one);
 /// Describes a route without asking who serves it, so the status is never `no_relay`.
-[[nodiscard]] DestinationHealth destination_of(RouteState route, std::uint64_t backlog);
+[[nodiscard]] DestinationHealth destination_health_of(RouteState route, std::uint64_t backlog);
 /// Returns the problem `failing`, `down` or `paused`, if the destination or one of its endpoints is so.
 [[nodiscard]] std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp now);
 /// Returns the explanation `rate` if the destination has a rate limit. Unless `is_for_event` is set, it does so only if

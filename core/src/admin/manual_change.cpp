@@ -24,7 +24,7 @@ constexpr const char* kNoRecipientRefusal =
     "its route sends nothing, and no subscription that had it still wants it; `waybill replay` queues it for another";
 constexpr const char* kLateCancelReasonSuffix = " (too late: it may have arrived)";
 
-enum class Change { retry, cancel, send };
+enum class ChangeKind { retry, cancel, send };
 
 // Applies one retry, cancel or send request to events, or to the deliveries of one subscription. It works in batches,
 // so that no transaction is long, and lists the events that it had to refuse with the reason for each.
@@ -32,21 +32,22 @@ class ManualChange {
  public:
   /// `is_part` says that the request covers the failed deliveries of one among many subscriptions. It skips the checks
   /// for new events and for deliveries in flight, which are costly and not needed for those.
-  ManualChange(SubscriptionDeliveries& access, Change change, const ChangeRequest& request, bool is_part = false)
-      : access_(access),
+  ManualChange(SubscriptionDeliveries& access, ChangeKind change, const ChangeRequest& request, bool is_part = false)
+      : deliveries_(access),
         store_(access.store()),
         change_(change),
         request_(request),
         subscription_(request.search.subscription),
         is_one_of_many_subscriptions_(is_part) {
-    if (change == Change::cancel && !request.dry_run && !is_part) late_cancel_detector_.emplace(store_, subscription_);
+    if (change == ChangeKind::cancel && !request.dry_run && !is_part)
+      late_cancel_detector_.emplace(store_, subscription_);
     if (request.again) routes_ = saved_routes(store_).value_or(routes_);
   }
 
   ChangeResult run() {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
     if (!request_.dry_run && !is_one_of_many_subscriptions_ &&
-        (!subscription_.empty() || !request_.search.tests.empty() || change_ == Change::send)) {
+        (!subscription_.empty() || !request_.search.tests.empty() || change_ == ChangeKind::send)) {
       // The change may go by lists of ids. A custom store that ignored them would change other events too.
       EventFilter none;
       none.ids.emplace();
@@ -54,7 +55,7 @@ class ManualChange {
         throw ConfigError("this store ignores EventFilter::ids, so it can't change events by pattern");
       none.statuses = {Status::failed};
       // Even a change of no event makes the store take in new rows. Those of an adopted table only then get their ids.
-      (void)change(none, 1);
+      (void)change_matching_events(none, 1);
     }
     for (const std::string& number : request_.numbers)
       if (std::string why = apply_by_event_number(number); !why.empty())
@@ -62,8 +63,8 @@ class ManualChange {
     if (request_.numbers.empty()) apply_by_search(request_.search);
     if constexpr (kWithSubscriptions) {
       try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
-        if (change_ == Change::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
-          access_.update();
+        if (change_ == ChangeKind::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
+          deliveries_.fan_out_new_events();
       } catch (const StorageError&) {
         // The events are cancelled, and the next relay does the rest.
       }
@@ -74,19 +75,20 @@ class ManualChange {
 
  private:
   [[nodiscard]] StatusSet changeable_statuses() const {
-    if (change_ != Change::send) return transition(change_ == Change::retry ? Command::requeue : Command::cancel).from;
+    if (change_ != ChangeKind::send)
+      return transition(change_ == ChangeKind::retry ? Command::requeue : Command::cancel).from;
     if (!request_.again) return {Status::pending, Status::failed};
     return {Status::pending, Status::failed, Status::succeeded, Status::cancelled};
   }
 
   /// Changes at most `limit` events, or all that match of a subscription, and returns how many.
-  std::size_t change(const EventFilter& filter, std::size_t limit) {
-    if (change_ == Change::send) return store_.make_due(filter, limit);
-    const bool retries = change_ == Change::retry;
+  std::size_t change_matching_events(const EventFilter& filter, std::size_t limit) {
+    if (change_ == ChangeKind::send) return store_.make_due(filter, limit);
+    const bool retries = change_ == ChangeKind::retry;
     if constexpr (kWithSubscriptions) {
       if (is_one_of_many_subscriptions_ && filter.ids)
-        return retries ? access_.requeue(subscription_, *filter.ids)
-                       : access_.cancel(subscription_, *filter.ids, request_.reason);
+        return retries ? deliveries_.requeue(subscription_, *filter.ids)
+                       : deliveries_.cancel(subscription_, *filter.ids, request_.reason);
       if (Subscriptions all{store_}; !subscription_.empty())
         return retries ? all.requeue(subscription_, filter) : all.cancel(subscription_, filter, request_.reason);
     }
@@ -96,7 +98,7 @@ class ManualChange {
   /// Calls change() and counts the result. Returns whether anything changed. A dry run assumes that `limit` events
   /// match.
   bool apply(const EventFilter& filter, std::size_t limit) {
-    const std::size_t count = request_.dry_run ? limit : change(filter, limit);
+    const std::size_t count = request_.dry_run ? limit : change_matching_events(filter, limit);
     result_.changed += count;
     if (count > 0 && request_.progress && !request_.dry_run) request_.progress(result_.changed);
     return count > 0;
@@ -124,7 +126,7 @@ class ManualChange {
   void report_late_cancels() {
     for (LateCancelDetector::LateCancellation& late : late_cancel_detector_->finish()) {
       if (late.is_counted_as_cancelled && result_.changed > 0) --result_.changed;
-      result_.refused.emplace_back(std::move(late.event_no), "too late: " + late.why);
+      result_.refused.emplace_back(std::move(late.event_no), "too late: " + late.reason);
     }
   }
 
@@ -136,7 +138,8 @@ class ManualChange {
 
   /// Avoids reading the payload, except in the archive, where only find() looks.
   std::optional<Event> read_event_state(const Search& search) {
-    std::vector<Event> found = query_by_search_filter(access_, search, {.limit = 1, .after_id = {}, .payloads = false});
+    std::vector<Event> found =
+        query_by_search_filter(deliveries_, search, {.limit = 1, .after_id = {}, .payloads = false});
     if (!found.empty()) return std::move(found.front());
     return subscription_.empty() ? store_.find(*search.filter.event_no) : std::nullopt;
   }
@@ -159,7 +162,7 @@ class ManualChange {
 
   [[nodiscard]] std::string status_in_words(const Event& event) {
     if (subscription_.empty())
-      if (const std::map<std::int64_t, Handover> found = handovers_of(access_, {&event, 1}); !found.empty())
+      if (const std::map<std::int64_t, Handover> found = handovers_of(deliveries_, {&event, 1}); !found.empty())
         return "handed over to the subscriptions (" + found.begin()->second.text() + ")";
     return std::string{to_string(event.publish_status)};
   }
@@ -170,12 +173,12 @@ class ManualChange {
     std::set<std::int64_t> queued;
     if constexpr (kWithSubscriptions) {
       if (events.empty() || !has_readable_subscriptions(store_)) return queued;
-      if (!request_.dry_run) access_.update();
+      if (!request_.dry_run) deliveries_.fan_out_new_events();
       std::map<std::string, std::vector<std::int64_t>> had;
-      for (const auto& [id, deliveries] : access_.deliveries_of(events))
+      for (const auto& [id, deliveries] : deliveries_.deliveries_of(events))
         for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) had[one.subscription].push_back(id);
       for (const auto& [name, ids] : had)
-        for (const std::int64_t id : name.empty() ? ids : access_.replay(name, ids, request_.dry_run))
+        for (const std::int64_t id : name.empty() ? ids : deliveries_.replay(name, ids, request_.dry_run))
           queued.insert(id);
     }
     result_.changed += queued.size();
@@ -191,17 +194,17 @@ class ManualChange {
     if (!event)
       return subscription_.empty() ? "there is no such event" : subscription_ + " has no delivery of such an event";
     if (event->archived) return "it is in the archive";
-    if (change_ != Change::cancel && event->event_type == kUnreadableType) return kUnreadableRefusal;
+    if (change_ != ChangeKind::cancel && event->event_type == kUnreadableType) return kUnreadableRefusal;
     if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
       if (std::string why = expire_future_lease(search, *event); !why.empty()) return why;
     } else if (!changeable_statuses().contains(event->publish_status)) {
       return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " + status_in_words(*event) +
-             (change_ == Change::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
+             (change_ == ChangeKind::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
     if (is_handed_to_subscriptions(routes_, *event))
       return requeue_for_subscriptions({&*event, 1}).empty() ? kNoRecipientRefusal : "";
     // An event that is delivered meanwhile must not go out again.
-    if (change_ == Change::send) search.filter.statuses = {event->publish_status};
+    if (change_ == ChangeKind::send) search.filter.statuses = {event->publish_status};
     if (apply_to_ids(search.filter, {event->id})) return {};
     // A row of an existing table that is still invalid stays dead.
     if (const auto still = read_event_state(search); still && is_dead(*still) && still->fail_reason)
@@ -238,7 +241,7 @@ class ManualChange {
 
   /// Returns the first matching events that merely wrap an unreadable message, and so must not be sent.
   std::vector<Event> unreadable_message_events(EventFilter filter, std::size_t limit) {
-    if (change_ == Change::cancel || !subscription_.empty() ||
+    if (change_ == ChangeKind::cancel || !subscription_.empty() ||
         (filter.event_type && filter.event_type != kUnreadableType))
       return {};
     filter.event_type = kUnreadableType;
@@ -255,8 +258,8 @@ class ManualChange {
   void apply_by_search(Search search) {
     search.keep_only(changeable_statuses());
     const bool has_wrappers = !unreadable_message_events(search.filter, 1).empty();
-    const bool is_plain =
-        !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send && !has_wrappers;
+    const bool is_plain = !request_.dry_run && search.tests.empty() && subscription_.empty() &&
+                          change_ != ChangeKind::send && !has_wrappers;
     const std::size_t limit = is_plain && !request_.limit ? max_affected_events() : request_.limit.value_or(SIZE_MAX);
     if (is_plain && !may_cancel_too_late(search.filter)) {
       while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
@@ -266,14 +269,14 @@ class ManualChange {
     for (Page page; result_.changed < limit;) {
       page.limit = std::min(kMaxIdsPerSearchPage, limit - result_.changed);
       std::vector<std::int64_t> ids;
-      page.after_id = find_matching_ids(access_, search, page, ids);
+      page.after_id = find_matching_ids(deliveries_, search, page, ids);
       EventFilter filter = search.filter;  // The store checks it again, in case an event has moved on meanwhile.
       for (std::span rest(ids); !rest.empty();) {
         const auto part = rest.first(std::min(rest.size(), request_.batch));
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
         if (has_wrappers) exclude_unreadable_message_events(filter);
-        if (change_ == Change::send && !filter.ids->empty()) keep_only_events_to_send(filter);
+        if (change_ == ChangeKind::send && !filter.ids->empty()) keep_only_events_to_send(filter);
         apply_to_ids(filter, *filter.ids);
       }
       if (!page.after_id && ids.empty()) break;
@@ -281,9 +284,9 @@ class ManualChange {
     }
   }
 
-  SubscriptionDeliveries& access_;
+  SubscriptionDeliveries& deliveries_;
   IEventRepository& store_;
-  Change change_;
+  ChangeKind change_;
   const ChangeRequest& request_;
   const std::string& subscription_;
   bool is_one_of_many_subscriptions_;
@@ -296,8 +299,8 @@ class ManualChange {
 class DeliveryChange {
  public:
   /// Construct it before the events are changed, because it reads their present state.
-  DeliveryChange(SubscriptionDeliveries& access, Change change, const ChangeRequest& request)
-      : access_(access), is_cancel_(change == Change::cancel), request_(request) {
+  DeliveryChange(SubscriptionDeliveries& access, ChangeKind change, const ChangeRequest& request)
+      : deliveries_(access), is_cancel_(change == ChangeKind::cancel), request_(request) {
     for (const std::string& number : request.numbers) {
       EventFilter filter;
       filter.event_no = number;
@@ -310,20 +313,20 @@ class DeliveryChange {
 
   void run(ChangeResult& result) {
     const bool writes = !request_.dry_run;
-    if (is_cancel_ && writes) access_.update();
+    if (is_cancel_ && writes) deliveries_.fan_out_new_events();
     const std::map<std::string, std::vector<std::int64_t>> chosen = select_deliveries(result);
     if (chosen.empty()) return;
     // A relay may take a delivery just before the change or release it just after, so the leases are read both times.
-    std::map<std::int64_t, std::string> taken = taken_deliveries();
+    std::map<std::int64_t, std::string> taken = read_leased_deliveries();
     std::set<std::int64_t> changed;
     for (const auto& [name, ids] : chosen) {
-      const std::size_t count = writes ? change(name, ids, taken) : ids.size();
+      const std::size_t count = writes ? change_deliveries(name, ids, taken) : ids.size();
       result.changed += count;
       result.deliveries += count;
       if (count > 0) changed.insert(ids.begin(), ids.end());
       if (writes && request_.progress) request_.progress(result.changed);
     }
-    taken.merge(taken_deliveries());
+    taken.merge(read_leased_deliveries());
     for (const std::int64_t id : changed) {
       const Event& event = events_.at(id);
       const auto is_its = [&](const auto& one) { return one.first == event.event_no; };
@@ -354,7 +357,7 @@ class DeliveryChange {
     for (auto next = events_.begin(); next != events_.end();) {
       std::vector<Event> some;
       for (; next != events_.end() && some.size() < kEventsAtOnce; ++next) some.push_back(next->second);
-      for (const auto& [id, deliveries] : access_.deliveries_of(some)) {
+      for (const auto& [id, deliveries] : deliveries_.deliveries_of(some)) {
         const Event& event = events_.at(id);
         // Whoever cancels an event that has failed gives up on its route, and an event in progress is not cancelled at
         // all. So the deliveries of such events are changed only if the request asks for them.
@@ -372,13 +375,13 @@ class DeliveryChange {
     return chosen;
   }
 
-  [[nodiscard]] std::map<std::int64_t, std::string> taken_deliveries() const {
+  [[nodiscard]] std::map<std::int64_t, std::string> read_leased_deliveries() const {
     if (!is_cancel_ || request_.dry_run) return {};
-    return subscribed::taken_deliveries(access_.store(), {});
+    return subscribed::leased_deliveries(deliveries_.store(), {});
   }
 
-  std::size_t change(const std::string& name, std::span<const std::int64_t> ids,
-                     const std::map<std::int64_t, std::string>& taken) {
+  std::size_t change_deliveries(const std::string& name, std::span<const std::int64_t> ids,
+                                const std::map<std::int64_t, std::string>& taken) {
     std::size_t count = 0;
     // Without a name, the event has lost its deliveries meanwhile.
     for (std::size_t first = 0; first < ids.size() && !name.empty(); first += request_.batch) {
@@ -387,23 +390,23 @@ class DeliveryChange {
       std::vector<std::int64_t> late;
       for (const std::int64_t id : part) (taken.contains(id) ? late : early).push_back(id);
       if (!early.empty())
-        count += is_cancel_ ? access_.cancel(name, early, request_.reason) : access_.requeue(name, early);
-      if (!late.empty()) count += access_.cancel(name, late, request_.reason + kLateCancelReasonSuffix);
+        count += is_cancel_ ? deliveries_.cancel(name, early, request_.reason) : deliveries_.requeue(name, early);
+      if (!late.empty()) count += deliveries_.cancel(name, late, request_.reason + kLateCancelReasonSuffix);
     }
     return count;
   }
 
-  SubscriptionDeliveries& access_;
+  SubscriptionDeliveries& deliveries_;
   bool is_cancel_;
   const ChangeRequest& request_;
   std::map<std::int64_t, Event> events_;  ///< They are as they were before the change.
 };
 
-ChangeResult change_by_event_numbers(SubscriptionDeliveries& access, Change change, const ChangeRequest& request) {
+ChangeResult change_by_event_numbers(SubscriptionDeliveries& access, ChangeKind change, const ChangeRequest& request) {
   if constexpr (kWithSubscriptions) {
     const Search& search = request.search;
-    if (search.subscription.empty() && !search.routes_only && (change == Change::cancel || search.with_deliveries) &&
-        has_readable_subscriptions(access.store())) {
+    if (search.subscription.empty() && !search.routes_only &&
+        (change == ChangeKind::cancel || search.with_deliveries) && has_readable_subscriptions(access.store())) {
       DeliveryChange deliveries(access, change, request);
       ChangeResult result = ManualChange{access, change, request}.run();
       deliveries.run(result);
@@ -415,11 +418,11 @@ ChangeResult change_by_event_numbers(SubscriptionDeliveries& access, Change chan
 
 /// Changes the events, and then the deliveries that the request covers. For a search those are any failed ones for a
 /// retry, and otherwise the dead ones. Those that it leaves out are counted.
-ChangeResult change_with_deliveries(IEventRepository& store, Change change, const ChangeRequest& request) {
+ChangeResult change_with_deliveries(IEventRepository& store, ChangeKind change, const ChangeRequest& request) {
   SubscriptionDeliveries access(store);
   if (!request.numbers.empty()) return change_by_event_numbers(access, change, request);
   ChangeResult result = ManualChange{access, change, request}.run();
-  if (change != Change::retry && request.search.filter.dead != true) return result;
+  if (change != ChangeKind::retry && request.search.filter.dead != true) return result;
   ChangeRequest part = request;
   part.dry_run = request.dry_run || !request.search.with_deliveries;
   if (request.progress) part.progress = [&](std::size_t count) { request.progress(result.changed + count); };
@@ -462,11 +465,11 @@ std::size_t replay_matching_events(IEventRepository& store, const Subscription& 
 namespace waybill {
 
 ChangeResult retry_events(IEventRepository& store, const ChangeRequest& request) {
-  return admin::change_with_deliveries(store, admin::Change::retry, request);
+  return admin::change_with_deliveries(store, admin::ChangeKind::retry, request);
 }
 
 ChangeResult cancel_events(IEventRepository& store, const ChangeRequest& request) {
-  return admin::change_with_deliveries(store, admin::Change::cancel, request);
+  return admin::change_with_deliveries(store, admin::ChangeKind::cancel, request);
 }
 
 ChangeResult send_events(IEventRepository& store, const ChangeRequest& request) {
@@ -479,7 +482,7 @@ ChangeResult send_events(IEventRepository& store, const ChangeRequest& request) 
   if (filter.statuses.empty() && !filter.dead && !filter.due)
     filter.statuses = {request.again ? Status::succeeded : Status::pending};
   admin::SubscriptionDeliveries access(store);
-  return admin::ManualChange{access, admin::Change::send, narrowed}.run();
+  return admin::ManualChange{access, admin::ChangeKind::send, narrowed}.run();
 }
 
 std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request) {

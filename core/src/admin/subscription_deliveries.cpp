@@ -18,7 +18,7 @@
 namespace waybill::admin {
 namespace {
 
-using subscribed::Held;
+using subscribed::HeldDelivery;
 using subscribed::Id;
 using subscribed::Ids;
 using subscribed::Recipients;
@@ -27,14 +27,14 @@ using DeliverySummaries = std::map<Id, std::vector<SubscriptionDeliveries::Deliv
 
 /// Adds the subscription's deliveries of events that were fanned out to it. A delivery that is neither queued nor held
 /// has arrived.
-void add_fanned_out_deliveries(Transaction& txn, const subscribed::Definition& definition, const Ids& events,
-                               DeliverySummaries& summaries) {
+void add_fanned_out_deliveries(Transaction& txn, const subscribed::SubscriptionDefinition& definition,
+                               const Ids& events, DeliverySummaries& summaries) {
   std::map<Id, SubscriptionDeliveries::DeliverySummary> open;
   const std::string& name = definition.subscription.name;
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
   for (const Id event : txn.tables.queued_among(definition.id, events)) open[event] = {name};
-  for (const Held& row : txn.tables.held_among(definition.id, events))
-    open[row.event] = {name, subscribed::delivery_of(row, nullptr).state, subscribed::has_begun(row)};
+  for (const HeldDelivery& row : txn.tables.held_among(definition.id, events))
+    open[row.event] = {name, subscribed::delivery_of(row, nullptr).state, subscribed::was_attempted(row)};
   for (const Id event : events)
     summaries[event].push_back(
         open.try_emplace(event, SubscriptionDeliveries::DeliverySummary{name, Delivery::State::delivered})
@@ -56,8 +56,8 @@ void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySumm
       continue;
     }
     const Recipients recipients(mark->second);
-    for (const Id subscription : recipients.given()) given[subscription].push_back(event.id);
-    for (const subscribed::Definition& one : txn.catalog.all()) {
+    for (const Id subscription : recipients.enqueued()) given[subscription].push_back(event.id);
+    for (const subscribed::SubscriptionDefinition& one : txn.catalog.all()) {
       if (const auto its = given.find(one.id); its != given.end() && its->second.back() == event.id) continue;
       if (const std::optional<Recipients::Fate> fate = recipients.find(one.id))
         summaries[event.id].push_back({one.subscription.name, fate == Recipients::Fate::expired
@@ -65,7 +65,7 @@ void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySumm
                                                                   : Delivery::State::cancelled});
     }
   }
-  for (const subscribed::Definition& one : txn.catalog.all())
+  for (const subscribed::SubscriptionDefinition& one : txn.catalog.all())
     if (const auto its = given.find(one.id); its != given.end())
       add_fanned_out_deliveries(txn, one, its->second, summaries);
 }
@@ -90,16 +90,16 @@ DeliverySummaries SubscriptionDeliveries::deliveries_of(std::span<const Event> e
   return summaries;
 }
 
-void SubscriptionDeliveries::update() { fan_out_all(store_, catalog()); }
+void SubscriptionDeliveries::fan_out_new_events() { fan_out_all(store_, catalog()); }
 
 std::size_t SubscriptionDeliveries::requeue(std::string_view name, std::span<const Id> events) {
   std::size_t count = 0;
   write_txn(store_, catalog(), [&](Transaction& txn) {
     const Id subscription = txn.catalog.get(name).id;
-    std::vector<Held> failed = txn.tables.held_among(subscription, events);
-    std::erase_if(failed, [](const Held& row) { return !row.dead && row.attempts == 0; });
+    std::vector<HeldDelivery> failed = txn.tables.held_among(subscription, events);
+    std::erase_if(failed, [](const HeldDelivery& row) { return !row.dead && row.attempts == 0; });
     count = failed.size();
-    subscribed::Queue(txn, subscription).retry_now(std::move(failed));
+    subscribed::DeliveryQueue(txn, subscription).retry_now(std::move(failed));
   });
   return count;
 }
@@ -109,9 +109,9 @@ std::size_t SubscriptionDeliveries::cancel(std::string_view name, std::span<cons
   write_txn(store_, catalog(), [&](Transaction& txn) {
     const Id subscription = txn.catalog.get(name).id;
     const Ids queued = txn.tables.queued_among(subscription, events);
-    const std::vector<Held> held = txn.tables.held_among(subscription, events);
+    const std::vector<HeldDelivery> held = txn.tables.held_among(subscription, events);
     count = queued.size() + held.size();
-    subscribed::Queue(txn, subscription).give_up(queued, held, Recipients::Fate::cancelled, reason);
+    subscribed::DeliveryQueue(txn, subscription).give_up(queued, held, Recipients::Fate::cancelled, reason);
   });
   return count;
 }
@@ -123,7 +123,7 @@ Ids SubscriptionDeliveries::replay(std::string_view name, std::span<const Id> ev
     std::size_t count = events.size();
     Ids wanted;
     const auto replay_some = [&](Transaction& txn) {
-      const subscribed::Definition& definition = txn.catalog.get(name);
+      const subscribed::SubscriptionDefinition& definition = txn.catalog.get(name);
       const SubscriptionFilter& wants = definition.subscription.wants;
       const bool payloads = !wants.members.empty();
       if (payloads) count = std::min(count, kPayloadsAtOnce);

@@ -39,7 +39,7 @@ class SubscriptionDeliveries {
   [[nodiscard]] std::map<std::int64_t, std::vector<DeliverySummary>> deliveries_of(std::span<const Event> events);
 
   /// Queues the new events for the subscriptions that want them.
-  void update();
+  void fan_out_new_events();
   // These take the ids of a few hundred events, and return how many deliveries they have changed.
   /// Makes the failed deliveries due now, and resets their count of attempts.
   std::size_t requeue(std::string_view name, std::span<const std::int64_t> events);

@@ -63,7 +63,8 @@ class VerdictBuilder {
         HealthMeasure{std::string{name}, std::move(text), level, value, limits.warn, limits.crit});
   }
 
-  HealthMeasure& time(std::string_view name, std::string text, Duration value, HealthThreshold<Duration> limits) {
+  HealthMeasure& add_duration_measure(std::string_view name, std::string text, Duration value,
+                                      HealthThreshold<Duration> limits) {
     return measures_.emplace_back(HealthMeasure{std::string{name}, std::move(text), limits.level_of(value),
                                                 seconds_in(value), seconds_in(limits.warn), seconds_in(limits.crit),
                                                 true});
@@ -88,8 +89,9 @@ class VerdictBuilder {
                                        [](const auto& a, const auto& b) { return a.dead < b.dead; });
     if (totals.dead > facts_.stats.dead) dead += " with " + std::to_string(most->dead) + of + most->subscription.name;
     add_count_measure("backlog", "backlog " + std::to_string(totals.backlog), totals.backlog, options_.backlog);
-    time("oldest", "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), age,
-         options_.age);
+    add_duration_measure("oldest",
+                         "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), age,
+                         options_.age);
     add_count_measure("dead", dead, totals.dead, options_.dead);
     if (facts_.waits_ahead > 0)
       add_count_measure("ahead",
@@ -183,10 +185,10 @@ class VerdictBuilder {
     if (worst.kind == Kind::down || worst.kind == Kind::failing) {
       HealthThreshold<Duration> limits = options_.down;
       if (is_strict_ && limits.crit == Duration{0}) limits.crit = std::chrono::minutes{10};
-      return time(name, worst.detail, age_since(worst.since), limits);
+      return add_duration_measure(name, worst.detail, age_since(worst.since), limits);
     }
     if (worst.kind == Kind::paused || worst.kind == Kind::suspect)
-      return time(name, worst.detail, age_since(worst.since), {});
+      return add_duration_measure(name, worst.detail, age_since(worst.since), {});
     // A failing source has no `since` in its first two seconds, in which it may still be connecting.
     const bool warns = worst.kind == Kind::relay_failing || worst.kind == Kind::retention ||
                        (worst.kind == Kind::source_failing && worst.since);

@@ -58,7 +58,8 @@ bool looks_like_binary_payload(std::string_view json) { return type_and_base64(j
 
 void require_content_type(std::string_view type) {
   if (!is_content_type(type))
-    refuse("datacontenttype", "must be a media type such as application/x-protobuf, of at most 255 characters");
+    throw_invalid_member("datacontenttype",
+                         "must be a media type such as application/x-protobuf, of at most 255 characters");
 }
 
 std::string binary_payload(std::string_view content_type, std::string_view bytes) {
@@ -75,9 +76,10 @@ std::optional<BinaryBody> binary_body(std::string_view payload) {
   const auto [type, base64] = *members;
   std::string content_type = type.starts_with('"') ? json_unquote(type) : "";
   if (!is_content_type(content_type))
-    refuse("event_payload", "waybill:datacontenttype must be a media type such as application/x-protobuf");
+    throw_invalid_member("event_payload",
+                         "waybill:datacontenttype must be a media type such as application/x-protobuf");
   std::optional<std::string> bytes = base64.starts_with('"') ? base64_decode(json_unquote(base64)) : std::nullopt;
-  if (!bytes) refuse("event_payload", "data_base64 is not base64");
+  if (!bytes) throw_invalid_member("event_payload", "data_base64 is not base64");
   return BinaryBody{std::move(content_type), std::move(*bytes)};
 }
 

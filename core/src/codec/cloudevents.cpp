@@ -149,14 +149,14 @@ class ParsedAttributes {
       if (member.key == name) return member.kind == JsonKind::null ? nullptr : &member;
     return nullptr;
   }
-  [[nodiscard]] std::optional<std::string> text(std::string_view name) const {
+  [[nodiscard]] std::optional<std::string> optional_text(std::string_view name) const {
     const JsonMember* member = find(name);
     if (member == nullptr) return std::nullopt;
     return text_of(*member);
   }
-  [[nodiscard]] std::string required(std::string_view name) const {
-    std::optional<std::string> value = text(name);
-    if (!value.has_value() || value->empty()) refuse(name, "is required and must not be empty");
+  [[nodiscard]] std::string required_text(std::string_view name) const {
+    std::optional<std::string> value = optional_text(name);
+    if (!value.has_value() || value->empty()) throw_invalid_member(name, "is required and must not be empty");
     return std::move(*value);
   }
 
@@ -181,10 +181,10 @@ void set_aggregate_from_subject(const std::string& subject, NewEvent& event) {
 }
 
 void read_aggregate(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
-  std::optional<std::string> type = attributes.text("aggregatetype");
-  std::optional<std::string> id = attributes.text("aggregateid");
-  if (id && !type) refuse("aggregatetype", "is required beside aggregateid");
-  if (type && !id) refuse("aggregateid", "is required beside aggregatetype");
+  std::optional<std::string> type = attributes.optional_text("aggregatetype");
+  std::optional<std::string> id = attributes.optional_text("aggregateid");
+  if (id && !type) throw_invalid_member("aggregatetype", "is required beside aggregateid");
+  if (type && !id) throw_invalid_member("aggregateid", "is required beside aggregatetype");
   const JsonMember* given = attributes.find("subject");
   // If the aggregate is given, the subject is not needed, so one that is not a string is ignored instead of refused.
   const std::string subject = given == nullptr || (type && given->text.empty()) ? "" : text_of(*given);
@@ -199,7 +199,7 @@ void read_aggregate(const ParsedAttributes& attributes, NewEvent& event, JsonObj
 
 /// Sets event_source. Returns true if it came from `eventsource`, which holds the unescaped form of `source`.
 bool read_source(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
-  const std::string source = attributes.required("source");
+  const std::string source = attributes.required_text("source");
   const JsonMember* original = attributes.find("eventsource");
   const bool is_escaped = original != nullptr && uri_reference(original->text) == source;
   event.event_source = truncate_to_column("source", is_escaped ? text_of(*original) : source, headers);
@@ -207,32 +207,34 @@ bool read_source(const ParsedAttributes& attributes, NewEvent& event, JsonObject
 }
 
 void read_time(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
-  std::optional<std::string> time = attributes.text("time");
+  std::optional<std::string> time = attributes.optional_text("time");
   if (!time) return;
   std::replace(time->begin(), time->end(), ' ', 'T');  // RFC 3339, 5.6, lets a blank stand for it
   event.create_time = parse_time(*time);
-  if (!event.create_time.has_value()) refuse("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
+  if (!event.create_time.has_value())
+    throw_invalid_member("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
   if (*event.create_time >= kFirstStorableTime) return;
   event.create_time.reset();  // no column holds it, and a Go program's unset time is in the year 1
   headers.text(std::string{kPreservedAttributePrefix} + "time", *time);
 }
 
 void read_origin_attributes(const ParsedAttributes& attributes, NewEvent& event) {
-  const std::string origin = attributes.text("waybillorigin").value_or("");
-  const std::string original_event_no = fitted(attributes.text("waybillid").value_or(""));
-  if (!origin.empty() && !is_origin(origin)) refuse("waybillorigin", "must be 1 to 64 letters, digits and -._:/@");
+  const std::string origin = attributes.optional_text("waybillorigin").value_or("");
+  const std::string original_event_no = fitted(attributes.optional_text("waybillid").value_or(""));
+  if (!origin.empty() && !is_origin(origin))
+    throw_invalid_member("waybillorigin", "must be 1 to 64 letters, digits and -._:/@");
   if (!origin.empty() || !original_event_no.empty()) event.remark = received_from_remark({origin, original_event_no});
 }
 
 bool has_binary_type(const ParsedAttributes& attributes) {
-  const std::optional<std::string> type = attributes.text("datacontenttype");
+  const std::optional<std::string> type = attributes.optional_text("datacontenttype");
   return type && !is_json_type(*type);
 }
 
 /// Returns the payload for a CloudEvent's data. Data that should be JSON is not checked here: if it is invalid, it is
 /// kept as it is, and find_violation() reports that later.
 std::string payload_of_data(const ParsedAttributes& attributes, std::string_view data) {
-  const std::string type = attributes.text("datacontenttype").value_or("");
+  const std::string type = attributes.optional_text("datacontenttype").value_or("");
   if (has_binary_type(attributes)) return binary_payload(type, data);
   if (data.empty()) return "null";
   return looks_like_binary_payload(data) ? payload_of(type, data) : std::string{data};
@@ -240,14 +242,14 @@ std::string payload_of_data(const ParsedAttributes& attributes, std::string_view
 
 std::string read_data(const ParsedAttributes& attributes) {
   const JsonMember* data = attributes.find("data");
-  const std::optional<std::string> base64 = attributes.text("data_base64");
+  const std::optional<std::string> base64 = attributes.optional_text("data_base64");
   if (!base64 && data == nullptr) return payload_of_data(attributes, "");
   if (!base64) return payload_of_data(attributes, has_binary_type(attributes) ? text_of(*data) : data->raw);
-  if (data != nullptr) refuse("data_base64", "can't stand beside data");
+  if (data != nullptr) throw_invalid_member("data_base64", "can't stand beside data");
   const std::optional<std::string> bytes = base64_decode(*base64);
-  if (!bytes) refuse("data_base64", "is not base64");
+  if (!bytes) throw_invalid_member("data_base64", "is not base64");
   if (bytes->empty()) return payload_of_data(attributes, "");
-  return payload_of(attributes.text("datacontenttype").value_or(""), *bytes);
+  return payload_of(attributes.optional_text("datacontenttype").value_or(""), *bytes);
 }
 
 /// Adds to `headers` each attribute that is not stored in a column.
@@ -259,7 +261,7 @@ void read_extensions(const ParsedAttributes& attributes, bool original_source, J
     if (name == "eventsource" && original_source) continue;
     if (name == "waybillheaders" || name == "waybillorigin" || name == "waybillid" || name == "waybillno") continue;
     if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
-      refuse(name, "must be a string, a whole number or a boolean");
+      throw_invalid_member(name, "must be a string, a whole number or a boolean");
     headers.raw(name, member.raw);
   }
 }
@@ -270,7 +272,7 @@ void restore_headers(const std::string& written, NewEvent& event) {
   if (written.size() > kMaxAttributesPerEvent)
     check_attribute_count(json_fields(written, kMaxAttributesPerEvent + 1).size());
   auto headers = stored_members(written);
-  if (!headers) refuse("waybillheaders", "must hold a JSON object");
+  if (!headers) throw_invalid_member("waybillheaders", "must hold a JSON object");
   const std::string arrived = event.event_headers.value_or("{}");
   event.event_headers = written;
   // `sent` gets the extension attributes that the sender must have derived from these headers. An arrived attribute
@@ -292,23 +294,24 @@ void restore_headers(const std::string& written, NewEvent& event) {
 
 /// Makes an event from the attributes. The caller sets its payload.
 NewEvent read_event(const ParsedAttributes& attributes) {
-  if (attributes.required("specversion") != "1.0") refuse("specversion", "only 1.0 is known");
+  if (attributes.required_text("specversion") != "1.0") throw_invalid_member("specversion", "only 1.0 is known");
   NewEvent event;
   JsonObjectWriter headers{JsonObjectWriter::OnBadUtf8::strict, 0};
-  event.event_no = truncate_to_column("id", attributes.required("id"), headers);
-  event.event_type = truncate_to_column("type", attributes.required("type"), headers);
+  event.event_no = truncate_to_column("id", attributes.required_text("id"), headers);
+  event.event_type = truncate_to_column("type", attributes.required_text("type"), headers);
   const bool original_source = read_source(attributes, event, headers);
   read_aggregate(attributes, event, headers);
   read_time(attributes, event, headers);
   read_origin_attributes(attributes, event);
   if (const JsonMember* version = attributes.find("eventversion")) event.event_version = int_of(*version);
-  event.topic = attributes.text("topic");
-  event.routing_key = attributes.text("routingkey");
-  event.trace_id = attributes.text("traceid");
-  if (const auto type = attributes.text("datacontenttype"); type && !is_json_type(*type)) require_content_type(*type);
+  event.topic = attributes.optional_text("topic");
+  event.routing_key = attributes.optional_text("routingkey");
+  event.trace_id = attributes.optional_text("traceid");
+  if (const auto type = attributes.optional_text("datacontenttype"); type && !is_json_type(*type))
+    require_content_type(*type);
   read_extensions(attributes, original_source, headers);
   if (std::string object = std::move(headers).finish(); object != "{}") event.event_headers = std::move(object);
-  if (const auto written = attributes.text("waybillheaders")) restore_headers(*written, event);
+  if (const auto written = attributes.optional_text("waybillheaders")) restore_headers(*written, event);
   return event;
 }
 
@@ -385,7 +388,7 @@ NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_vie
   JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, 700};
   for (const auto& [name, value] : attributes) {
     require_valid_attribute_name(name);
-    if (!utf8_length(value).has_value()) refuse(name, "is not valid UTF-8");
+    if (!utf8_length(value).has_value()) throw_invalid_member(name, "is not valid UTF-8");
     const auto version = name == "eventversion" ? detail::parse_number<std::int32_t>(value) : std::nullopt;
     version ? line.number(name, *version) : line.text(name, value);
   }

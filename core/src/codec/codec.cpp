@@ -18,7 +18,7 @@ namespace waybill {
 namespace {
 
 void require_kind(const JsonMember& member, JsonKind kind, const char* wanted) {
-  if (member.kind != kind) refuse(member.key, std::string{"must be "} + wanted);
+  if (member.kind != kind) throw_invalid_member(member.key, std::string{"must be "} + wanted);
 }
 
 /// Ids often are numbers where they come from; their digits are kept as written.
@@ -31,7 +31,7 @@ std::string id_of(const JsonMember& member) {
 Timestamp time_of(const JsonMember& member) {
   const std::optional<Timestamp> time =
       member.kind == JsonKind::string ? parse_time(member.text) : std::optional<Timestamp>{};
-  if (!time.has_value()) refuse(member.key, "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
+  if (!time.has_value()) throw_invalid_member(member.key, "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
   return *time;
 }
 
@@ -42,16 +42,17 @@ std::string headers_of(const JsonMember& member) {
 
 void reject_non_zero(const JsonMember& member) {
   if (member.kind != JsonKind::integer || member.raw != "0")
-    refuse(member.key, "belongs to delivery; leave it out (only 0 is accepted)");
+    throw_invalid_member(member.key, "belongs to delivery; leave it out (only 0 is accepted)");
 }
 
 void reject_non_null(const JsonMember& member) {
-  refuse(member.key, "belongs to delivery; leave it out (only null is accepted)");
+  throw_invalid_member(member.key, "belongs to delivery; leave it out (only null is accepted)");
 }
 
 /// The store gives id and update_time; the keys are known so that a listed event can be put again.
 void require_numeric_id(const JsonMember& member) {
-  if (!is_digits(id_of(member))) refuse(member.key, "must be a whole number, or left out: the store gives it");
+  if (!is_digits(id_of(member)))
+    throw_invalid_member(member.key, "must be a whole number, or left out: the store gives it");
 }
 
 using ColumnKind = EventColumn::Kind;
@@ -140,7 +141,7 @@ NewEvent event_of_members(const std::vector<JsonMember>& members) {
     given.set(column);
   }
   for (std::size_t column = 0; column < kColumns.size(); ++column)
-    if (kColumns[column].required && !given[column]) refuse(kColumns[column].name, "is required");
+    if (kColumns[column].required && !given[column]) throw_invalid_member(kColumns[column].name, "is required");
   return event;
 }
 

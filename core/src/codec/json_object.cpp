@@ -74,7 +74,7 @@ std::vector<JsonMember> sorted_members(std::string_view object) {
 }
 
 /// Compares by value. Both texts must be valid JSON of bounded depth, because the comparison is recursive.
-bool same_value(std::string_view a, std::string_view b) {
+bool json_values_equal(std::string_view a, std::string_view b) {
   a = detail::trim(a);
   b = detail::trim(b);
   if (a == b) return true;
@@ -83,13 +83,13 @@ bool same_value(std::string_view a, std::string_view b) {
   if (opener == '[') {
     const auto left = split_array(a, a.size());
     const auto right = split_array(b, b.size());
-    return std::equal(left.begin(), left.end(), right.begin(), right.end(), same_value);
+    return std::equal(left.begin(), left.end(), right.begin(), right.end(), json_values_equal);
   }
   if (opener != '{') return json_equal(a, b);
   const auto left = sorted_members(a);
   const auto right = sorted_members(b);
   return std::equal(left.begin(), left.end(), right.begin(), right.end(), [](const JsonMember& x, const JsonMember& y) {
-    return x.key == y.key && same_value(x.raw, y.raw);
+    return x.key == y.key && json_values_equal(x.raw, y.raw);
   });
 }
 
@@ -149,22 +149,22 @@ std::string object_of(const std::vector<JsonMember>& members) {
 }
 
 const std::string& text_of(const JsonMember& member) {
-  if (member.kind != JsonKind::string) refuse(member.key, "must be a string");
+  if (member.kind != JsonKind::string) throw_invalid_member(member.key, "must be a string");
   // The raw text is valid UTF-8, so only an escape can have made the decoded text invalid.
   const bool has_escapes = member.text.size() + 2 != member.raw.size();
   if (has_escapes && !utf8_length(member.text))
-    refuse(member.key, "holds half of a surrogate pair, as when a text is cut inside an emoji");
+    throw_invalid_member(member.key, "holds half of a surrogate pair, as when a text is cut inside an emoji");
   return member.text;
 }
 
 std::int32_t int_of(const JsonMember& member) {
   const auto value = detail::parse_number<std::int32_t>(member.raw);
-  if (!value) refuse(member.key, "must be a whole number of 32 bits");
+  if (!value) throw_invalid_member(member.key, "must be a whole number of 32 bits");
   return *value;
 }
 
 bool same_json(std::string_view a, std::string_view b) {
-  return a == b || (!json_fault(a, kMaxJsonDepth) && !json_fault(b, kMaxJsonDepth) && same_value(a, b));
+  return a == b || (!json_fault(a, kMaxJsonDepth) && !json_fault(b, kMaxJsonDepth) && json_values_equal(a, b));
 }
 
 std::size_t end_of_element(std::string_view text, std::size_t at, char close) {

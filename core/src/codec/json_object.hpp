@@ -27,7 +27,7 @@ struct JsonMember {
 };
 
 /// Throws InvalidEvent with the member's name as its field.
-[[noreturn]] inline void refuse(std::string_view member, std::string_view what) {
+[[noreturn]] inline void throw_invalid_member(std::string_view member, std::string_view what) {
   throw InvalidEvent(std::string{member}, std::string{member}.append(": ").append(what));
 }
 
@@ -42,9 +42,10 @@ struct JsonMember {
 [[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);
 /// The object of the members' raw keys and values, on one line.
 [[nodiscard]] std::string object_of(const std::vector<JsonMember>& members);
-/// Returns the decoded string. Throws as refuse() if the member is no string, or holds half of a surrogate pair.
+/// Returns the decoded string. Throws as throw_invalid_member() if the member is no string, or holds half of a
+/// surrogate pair.
 [[nodiscard]] const std::string& text_of(const JsonMember& member);
-/// Throws as refuse() unless the member is a whole number of 32 bits.
+/// Throws as throw_invalid_member() unless the member is a whole number of 32 bits.
 [[nodiscard]] std::int32_t int_of(const JsonMember& member);
 /// Works like json_equal(), for every text that json_fault() accepts. Numbers beyond the range of a double, and texts
 /// that are not JSON, are compared by their bytes.

@@ -59,11 +59,11 @@ std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch
     if (std::exchange(probe_unpaused_endpoint_next_, false))
       host_breaker_.refused(now, Duration{0}, probing_, false);
     else
-      pass_turn(now);
+      rotate_host_probe(now);
   }
   EndpointLimits listed{fields_, {}, std::max<std::size_t>(1, batch / 4), limit_raise_count_};
   for (const auto& one : entries_)
-    if (const std::size_t most = allowance(one, now); most != Breaker::kAll)
+    if (const std::size_t most = allowed_event_count(one, now); most != Breaker::kAll)
       listed.most.emplace_hint(listed.most.end(), one.first, most);
   if (listed.most.empty()) return nullptr;
   return std::make_shared<const EndpointLimits>(std::move(listed));
@@ -79,7 +79,7 @@ void EndpointBreakers::limit_retries(RetryLimits& limits, Timestamp now) const {
 // Gives the host's one probe to the next silent endpoint whose own pause is over, round robin. The host's breaker is
 // opened again at once, so that the turn ends by time. Waiting for the probe's outcome would not do, because no event
 // may be left for that endpoint.
-void EndpointBreakers::pass_turn(Timestamp now) {
+void EndpointBreakers::rotate_host_probe(Timestamp now) {
   const auto waits = [&](const auto& one) {
     return one.second.maybe_all && one.second.breaker.state(now) == Breaker::State::probing;
   };
@@ -93,7 +93,7 @@ void EndpointBreakers::pass_turn(Timestamp now) {
 
 // Returns how many events may go to the endpoint now. None may while its probe is under way, or while it is silent and
 // another endpoint has the host's turn.
-std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestamp now) const {
+std::size_t EndpointBreakers::allowed_event_count(const Entries::value_type& one, Timestamp now) const {
   const Entry& entry = one.second;
   const Duration longest =
       entry.down_since && !entry.breaker.is_in_doubt() ? kMaxExclusiveProbeTime : kMaxExclusiveRampStepTime;
@@ -112,7 +112,7 @@ std::vector<std::size_t> EndpointBreakers::screen(std::span<const Event> events,
     const auto found = entries_.find(Endpoint::of(fields_, events[at]));
     if (found == entries_.end()) continue;
     Entry& entry = found->second;
-    if (allowance(*found, now) == 0) {
+    if (allowed_event_count(*found, now) == 0) {
       held.push_back(at);
       continue;
     }
@@ -134,7 +134,7 @@ EndpointBreakers::News EndpointBreakers::report(std::span<const Event> events, s
     entries_.clear();
     fields_ = failure->endpoint;
   }
-  if (failure != outcomes.end() || !entries_.empty()) sort_out(events, outcomes, now, news);
+  if (failure != outcomes.end() || !entries_.empty()) apply_outcomes(events, outcomes, now, news);
   if (std::any_of(outcomes.begin(), outcomes.end(), shows_endpoint_reachable)) {
     news.answered = true;
     no_response_since_.reset();
@@ -150,8 +150,8 @@ EndpointBreakers::News EndpointBreakers::report(std::span<const Event> events, s
 
 // Pauses or resumes each event's endpoint by its outcome. Endpoints are resumed last, so that a pause from the same
 // batch stands.
-void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now,
-                                News& news) {
+void EndpointBreakers::apply_outcomes(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now,
+                                      News& news) {
   std::set<Endpoint> working;
   for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) {
     const Outcome& outcome = outcomes[at];
@@ -196,7 +196,7 @@ void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, T
   entry.heard = now;
   if (!was_up) return;
   entry.down_since = now;
-  news.paused.push_back(shown(*found));
+  news.paused.push_back(to_paused_endpoint(*found));
 }
 
 void EndpointBreakers::resume(const Endpoint& endpoint, Timestamp now, News& news) {
@@ -301,7 +301,7 @@ std::optional<Timestamp> EndpointBreakers::next_probe(Timestamp now) const {
   return next;
 }
 
-PausedEndpoint EndpointBreakers::shown(const Entries::value_type& one) const {
+PausedEndpoint EndpointBreakers::to_paused_endpoint(const Entries::value_type& one) const {
   const Entry& entry = one.second;
   return {one.first.name(fields_), entry.down_since.value_or(entry.heard), entry.breaker.probe_time(), entry.error};
 }
@@ -321,7 +321,7 @@ void EndpointBreakers::describe(DestinationState& state) const {
   Timestamp next = Timestamp::max();
   for (const auto& one : entries_) {
     if (!one.second.down_since) continue;
-    if (++state.endpoints_paused <= kMaxPausedEndpointsShown) state.endpoints.push_back(shown(one));
+    if (++state.endpoints_paused <= kMaxPausedEndpointsShown) state.endpoints.push_back(to_paused_endpoint(one));
     next = std::min(next, one.second.breaker.probe_time());
   }
   if (state.down_since || state.endpoints_paused == 0 || !no_response_since_) return;

@@ -49,9 +49,9 @@ bool does_write_once_relay_hold_lease(IEventRepository& store) try {
 
 }  // namespace
 
-LateCancelDetector::SubscriptionByEventId LateCancelDetector::taken_deliveries() const {
+LateCancelDetector::SubscriptionByEventId LateCancelDetector::read_leased_deliveries() const {
   if constexpr (kWithSubscriptions)
-    if (has_readable_subscriptions(store_)) return subscribed::taken_deliveries(store_, subscription_);
+    if (has_readable_subscriptions(store_)) return subscribed::leased_deliveries(store_, subscription_);
   return {};
 }
 
@@ -66,7 +66,7 @@ void LateCancelDetector::add_leased_delivery(std::int64_t id, bool is_counted_as
 
 // Notes what relays hold now. For a subscription, it moves the ids of leased deliveries from `ids` to the result.
 std::vector<std::int64_t> LateCancelDetector::check_before_cancel(std::vector<std::int64_t>& ids) {
-  leased_deliveries_ = taken_deliveries();
+  leased_deliveries_ = read_leased_deliveries();
   had_write_once_lease_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
   if (subscription_.empty()) return {};
   const auto rest =
@@ -79,7 +79,7 @@ std::vector<std::int64_t> LateCancelDetector::check_before_cancel(std::vector<st
 
 // A relay may have taken an event just before the change, or let go of it just after, so both checks count.
 void LateCancelDetector::check_after_cancel(std::span<const std::int64_t> ids) {
-  leased_deliveries_.merge(taken_deliveries());
+  leased_deliveries_.merge(read_leased_deliveries());
   if (!subscription_.empty()) {
     for (const std::int64_t id : ids)
       if (leased_deliveries_.contains(id)) add_leased_delivery(id, true);

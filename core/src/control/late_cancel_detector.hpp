@@ -18,7 +18,7 @@ class LateCancelDetector {
   /// An event that may arrive in spite of the cancel.
   struct LateCancellation {
     std::string event_no;
-    std::string why;
+    std::string reason;
     bool is_counted_as_cancelled;  ///< It was passed to check_after_cancel(), so the command has counted it as
                                    ///< cancelled.
   };
@@ -39,7 +39,7 @@ class LateCancelDetector {
   /// Maps the id of each event that a relay has taken for a subscription to the name of one such subscription.
   using SubscriptionByEventId = std::map<std::int64_t, std::string>;
 
-  [[nodiscard]] SubscriptionByEventId taken_deliveries() const;
+  [[nodiscard]] SubscriptionByEventId read_leased_deliveries() const;
   void add_leased_delivery(std::int64_t id, bool is_counted_as_cancelled);
   void wait_for_relays() const;
 

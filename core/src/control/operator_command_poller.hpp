@@ -22,9 +22,9 @@ class OperatorCommandPoller {
 
   /// Returns whether it has changed a gate. It implements RunnerOptions::steer, and asks the store five times a second
   /// at most.
-  [[nodiscard]] bool follow(IEventRepository& store);
+  [[nodiscard]] bool poll(IEventRepository& store);
   /// Returns when a destination was last tried on command.
-  [[nodiscard]] Timestamp last_try() const;
+  [[nodiscard]] Timestamp last_try_command_at() const;
 
  private:
   [[nodiscard]] bool apply(std::size_t at, const nlohmann::json& commands, Timestamp now);

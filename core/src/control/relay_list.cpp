@@ -438,7 +438,7 @@ bool RelayRegistration::register_or_renew(IEventRepository& store, std::vector<L
   return !was_listed;
 }
 
-void RelayRegistration::leave(IEventRepository& store) const {
+void RelayRegistration::unregister(IEventRepository& store) const {
   set_served_route_locks(F_UNLCK);
   if (!relay_.running) return;
   kRelaysNote.edit(store, [this](nlohmann::json& entries) {
@@ -449,7 +449,7 @@ void RelayRegistration::leave(IEventRepository& store) const {
   });
 }
 
-std::vector<std::uint64_t> RelayRegistration::others(IEventRepository& store) {
+std::vector<std::uint64_t> RelayRegistration::other_relay_ids(IEventRepository& store) {
   other_relays_ = listed_relays(store);
   std::vector<std::uint64_t> ids;
   for (const ListedRelay& relay : other_relays_)

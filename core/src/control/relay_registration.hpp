@@ -51,12 +51,13 @@ class RelayRegistration {
   /// implements WriteOnceOptions::has_rival. One thread may call it concurrently with the other methods.
   [[nodiscard]] bool yields_to_conflicting_relay(IEventRepository& store, const LogSink& log);
   /// Removes the entry, and releases the locks of the routes.
-  void leave(IEventRepository& store) const;
+  void unregister(IEventRepository& store) const;
   /// Returns 0 until the first register_or_renew().
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
   /// Returns the ids of the other relays that run.
-  [[nodiscard]] std::vector<std::uint64_t> others(IEventRepository& store);
-  /// Returns its conflicts with the relays that register_or_renew() or others() has last read, once for each of them.
+  [[nodiscard]] std::vector<std::uint64_t> other_relay_ids(IEventRepository& store);
+  /// Returns its conflicts with the relays that register_or_renew() or other_relay_ids() has last read, once for each
+  /// of them.
   [[nodiscard]] std::vector<std::string> new_conflicts();
   [[nodiscard]] bool is_write_once_relay() const noexcept { return relay_.write_once; }
 

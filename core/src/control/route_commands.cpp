@@ -179,7 +179,7 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
   CommandedDestination result;
   subscribed::Catalog catalog;
   subscribed::write_txn(store, catalog, [&](subscribed::Transaction& txn) {
-    subscribed::Definition one = catalog.get(name);
+    subscribed::SubscriptionDefinition one = catalog.get(name);
     std::optional<Subscription::Pause>& paused = one.subscription.paused;
     const subscribed::SubscriptionProgress* progress = txn.progress(one.id);
     // The members are the name, no pattern, `changed` and `down`. Neither `pause` nor `try` changes a paused one.
@@ -259,7 +259,7 @@ OperatorCommandPoller::OperatorCommandPoller(std::vector<RouteState> routes, std
 
 // Reads the commands, unless the last reading is still fresh, and applies them to the routes' gates (their flow
 // control). Returns whether a route was paused, resumed or told to probe. All workers of a relay call it.
-bool OperatorCommandPoller::follow(IEventRepository& store) {
+bool OperatorCommandPoller::poll(IEventRepository& store) {
   const auto asked = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   if (asked < commands_cached_until_) return false;
@@ -271,7 +271,7 @@ bool OperatorCommandPoller::follow(IEventRepository& store) {
   if (commands_cached_until_ != replaced) {
     // Another worker has read meanwhile, and nobody can tell whose answer is the newer one.
     lock.unlock();
-    return follow(store);
+    return poll(store);
   }
   commands_cached_until_ = asked + kCommandsCacheTime;
   if (commands.is_null()) return false;  // A note that can't be read lifts no pause.
@@ -297,7 +297,7 @@ bool OperatorCommandPoller::apply(std::size_t at, const nlohmann::json& commands
   return true;
 }
 
-Timestamp OperatorCommandPoller::last_try() const {
+Timestamp OperatorCommandPoller::last_try_command_at() const {
   const std::lock_guard lock(mutex_);
   return last_try_command_at_;
 }

@@ -18,10 +18,10 @@ namespace {
 /// An option with one of the `names` and `values`, in any letter case, becomes `name=value`. Both are lists separated
 /// by `|`. The first row of a table that fits is used.
 struct OptionTranslation {
-  std::string_view names;
-  std::string_view values;  ///< If it is empty, any value fits.
-  std::string_view name;    ///< If it is empty, the option is dropped.
-  std::string_view value;   ///< If it is empty, the value stays.
+  std::string_view from_names;
+  std::string_view from_values;  ///< If it is empty, any value fits.
+  std::string_view to_name;      ///< If it is empty, the option is dropped.
+  std::string_view to_value;     ///< If it is empty, the value stays.
 };
 
 constexpr std::string_view kTrueSpellings = "true|1|yes";
@@ -98,12 +98,13 @@ void set_option(Url& url, std::string_view name, std::string_view value) {
 
 void translate(Url& url, std::span<const OptionTranslation> table, std::string_view name, std::string_view value) {
   const auto row = std::find_if(table.begin(), table.end(), [&](const OptionTranslation& one) {
-    return matches_any_choice(name, one.names) && (one.values.empty() || matches_any_choice(value, one.values));
+    return matches_any_choice(name, one.from_names) &&
+           (one.from_values.empty() || matches_any_choice(value, one.from_values));
   });
   if (row == table.end())
     set_option(url, name, value);
-  else if (!row->name.empty())
-    set_option(url, row->name, row->value.empty() ? value : row->value);
+  else if (!row->to_name.empty())
+    set_option(url, row->to_name, row->to_value.empty() ? value : row->to_value);
 }
 
 bool has_option(const Url& url, std::string_view names, std::string_view values = {}) {

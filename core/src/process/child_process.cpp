@@ -297,7 +297,7 @@ class SpawnedProgram {
 class RunningPrograms {
  public:
   /// Returns the only instance, which is never destroyed.
-  static RunningPrograms& all() {
+  static RunningPrograms& instance() {
     static RunningPrograms& runs = *new RunningPrograms;
     return runs;
   }
@@ -315,7 +315,7 @@ class RunningPrograms {
     if (is_shutting_down_) ::kill(-group, SIGKILL);
   }
   /// Call it before the program is reaped, since its process id may be reused afterwards. Pass 0 if it did not start.
-  /// Returns whether end() has been called.
+  /// Returns whether terminate_all() has been called.
   bool unregister_program(pid_t group) {
     const std::lock_guard lock(mutex_);
     if (process_groups_.erase(group) != 0 && is_shutting_down_)
@@ -326,7 +326,7 @@ class RunningPrograms {
   }
 
   /// Ends all programs with SIGTERM and then SIGKILL, and lets no further one start. Returns whether any was running.
-  bool end() {
+  bool terminate_all() {
     std::unique_lock lock(mutex_);
     const bool any = program_count_ != 0;
     is_shutting_down_ = true;
@@ -373,7 +373,7 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
                       const std::string& input, Duration limit, KeptOutput kept) {
   RunResult result;
   const auto deadline = SteadyClock::now() + limit;
-  RunningPrograms& runs = RunningPrograms::all();
+  RunningPrograms& runs = RunningPrograms::instance();
   result.ended = !runs.try_reserve_start();
   if (result.ended) return result;
   SpawnedProgram child{kept};
@@ -391,6 +391,6 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
   return result;
 }
 
-bool end_running_programs() { return RunningPrograms::all().end(); }
+bool end_running_programs() { return RunningPrograms::instance().terminate_all(); }
 
 }  // namespace waybill::detail

@@ -21,7 +21,7 @@ struct AbsentEventEvidence {
 };
 
 enum class Attribution {
-  elsewhere,  ///< It was sent to another place.
+  sent_elsewhere,  ///< It was sent to another place.
   uncertain,
   missing,       ///< It belongs here, but sending it again might reach only those who have it already.
   to_be_resent,  ///< It belongs here, and its destination leads here.
@@ -35,7 +35,7 @@ enum class Attribution {
                                                                                                     : missing;
   if (known.reach == Reach::elsewhere) {
     // Its kind gets here all the same if the routes have changed, or through a mirror or a subscription.
-    if (!known.same_kind_has_arrived) return known.has_route_and_subscription ? uncertain : elsewhere;
+    if (!known.same_kind_has_arrived) return known.has_route_and_subscription ? uncertain : sent_elsewhere;
     return known.is_selected_by_request && !known.has_route_and_subscription ? missing : uncertain;
   }
   if (known.has_route_and_subscription) return uncertain;

@@ -41,9 +41,9 @@ void for_each_event(IEventRepository& store, const EventFilter& filter, const st
 /// A snapshot of the write-once delivery records, whose size WriteOnceOptions::most_unwritten bounds. Take it before
 /// reading the rows: a record is erased only after its rows are written, so each delivery shows in at least one of the
 /// two.
-class UnwrittenDeliveries {
+class DeliveryRecordSnapshot {
  public:
-  explicit UnwrittenDeliveries(IEventRepository& store) {
+  explicit DeliveryRecordSnapshot(IEventRepository& store) {
     for (const write_once::DeliveryRecordName& name : write_once::record_names(store))
       for (const Completion& one : write_once::read_record(store, name))
         entries_.push_back({{one.id, one.fingerprint}, one.delivered});
@@ -51,7 +51,7 @@ class UnwrittenDeliveries {
   }
 
   /// Gives the event the state that its row is going to get.
-  void apply(Event& event) const {
+  void apply_recorded_delivery(Event& event) const {
     if (!is_new_event(event)) return;
     const Key key{event.id, fingerprint_of_number(event.event_no, event.version)};
     const auto found = std::lower_bound(entries_.begin(), entries_.end(), std::pair{key, Timestamp::min()});
@@ -83,9 +83,9 @@ class ExpectedEventReader {
       : store_(store), request_(request), paths_(paths), sorted_by_event_number_(by_number) {}
 
   std::uint64_t read_events_of_routes() {
-    const UnwrittenDeliveries unwritten(store_);
+    const DeliveryRecordSnapshot unwritten(store_);
     for_each_event(store_, request_.search.filter, [&](Event& event) {
-      unwritten.apply(event);
+      unwritten.apply_recorded_delivery(event);
       add_if_expected(event);
     });
     return undelivered_count_;
@@ -129,7 +129,7 @@ class ExpectedEventReader {
     // east of the store's has written one that lies after the delivery.
     const ExpectedEvent one{{event.id, event.event_no, event.event_type, sent, event.archived},
                             std::min(event.create_time, sent),
-                            paths_.of(event),
+                            paths_.path_of(event),
                             event.topic.value_or("")};
     sorted_by_event_number_.add(truncate_with_hash(event.event_no), one.serialized());
   }
@@ -152,8 +152,8 @@ std::string ExpectedEvent::serialized() const {
                                         earliest_arrival.time_since_epoch().count(),
                                         std::ssize(event.event_no),
                                         std::ssize(topic),
-                                        static_cast<std::int64_t>(path.kind),
-                                        path.route,
+                                        static_cast<std::int64_t>(path.event_kind_hash),
+                                        path.route_index,
                                         static_cast<std::int64_t>(path.reach),
                                         path.has_route_and_subscription ? 1 : 0};
   std::string bytes(sizeof numbers, '\0');

@@ -35,9 +35,9 @@ class ExternalSort::Run {
   void write(const Entry& entry) {
     const KeyAndValueSizes sizes{static_cast<std::uint32_t>(entry.first.size()),
                                  static_cast<std::uint32_t>(entry.second.size())};
-    put(sizes.data(), sizeof sizes);
-    put(entry.first.data(), sizes[0]);
-    put(entry.second.data(), sizes[1]);
+    write_bytes(sizes.data(), sizeof sizes);
+    write_bytes(entry.first.data(), sizes[0]);
+    write_bytes(entry.second.data(), sizes[1]);
     ++unread_entries_;
   }
 
@@ -51,10 +51,10 @@ class ExternalSort::Run {
     if (unread_entries_ == 0) return false;
     --unread_entries_;
     KeyAndValueSizes sizes{};
-    get(sizes.data(), sizeof sizes);
+    read_bytes(sizes.data(), sizeof sizes);
     head = {std::string(sizes[0], '\0'), std::string(sizes[1], '\0')};
-    get(head.first.data(), sizes[0]);
-    get(head.second.data(), sizes[1]);
+    read_bytes(head.first.data(), sizes[0]);
+    read_bytes(head.second.data(), sizes[1]);
     return true;
   }
 
@@ -63,10 +63,10 @@ class ExternalSort::Run {
  private:
   using KeyAndValueSizes = std::array<std::uint32_t, 2>;
 
-  void put(const void* bytes, std::size_t size) {
+  void write_bytes(const void* bytes, std::size_t size) {
     if (std::fwrite(bytes, 1, size, file_.get()) != size) throw_temporary_file_error(errno);
   }
-  void get(void* bytes, std::size_t size) {
+  void read_bytes(void* bytes, std::size_t size) {
     if (std::fread(bytes, 1, size, file_.get()) != size) throw_temporary_file_error(EIO);
   }
 

@@ -103,7 +103,7 @@ class ReconciliationRun {
     while (const auto entry = absent_events_.next()) {
       const ExpectedEvent one = ExpectedEvent::deserialized(entry->second);
       const Attribution attribution = attribute_absent_event(paths_.evidence_for(one.path));
-      if (attribution == Attribution::elsewhere)
+      if (attribution == Attribution::sent_elsewhere)
         ++result_.elsewhere;
       else if (one.event.time && request_.grace > Duration{0} && *one.event.time > start_ - request_.grace)
         ++result_.too_recent;

@@ -52,11 +52,11 @@ void DeliveryPaths::add_routes(IEventRepository& store, const IArrivals& arrival
   }
 }
 
-DeliveryPath DeliveryPaths::of(const Event& event) {
+DeliveryPath DeliveryPaths::path_of(const Event& event) {
   const std::size_t route = first_match(destinations_, event.publish_channel, event.topic);
   DeliveryPath path{detail::fnv1a(event.publish_channel + '\n' + event.topic.value_or("") + '\n' + event.event_type),
                     static_cast<std::uint32_t>(route)};
-  compared_routes_.insert(path.route);
+  compared_routes_.insert(path.route_index);
   path.has_route_and_subscription =
       std::ranges::any_of(subscription_filters_, [&](const SubscriptionFilter& one) { return one.wants_kind(event); });
   if (route == destinations_.size()) return path;
@@ -69,16 +69,17 @@ DeliveryPath DeliveryPaths::of(const Event& event) {
 }
 
 void DeliveryPaths::record_arrival(const DeliveryPath& path) {
-  routes_with_arrivals_.insert(path.route);
-  if (arrived_event_kind_hashes_.size() < kMaxEventKindsRemembered) arrived_event_kind_hashes_.insert(path.kind);
+  routes_with_arrivals_.insert(path.route_index);
+  if (arrived_event_kind_hashes_.size() < kMaxEventKindsRemembered)
+    arrived_event_kind_hashes_.insert(path.event_kind_hash);
 }
 
 AbsentEventEvidence DeliveryPaths::evidence_for(const DeliveryPath& path) const {
   const Search& search = request_.search;
   return {.reach = path.reach,
           .has_route_and_subscription = path.has_route_and_subscription,
-          .same_kind_has_arrived = arrived_event_kind_hashes_.contains(path.kind),
-          .same_route_has_arrived = routes_with_arrivals_.contains(path.route),
+          .same_kind_has_arrived = arrived_event_kind_hashes_.contains(path.event_kind_hash),
+          .same_route_has_arrived = routes_with_arrivals_.contains(path.route_index),
           .is_selected_by_request = search.filter.topic || search.filter.event_type || !search.tests.empty() ||
                                     !search.subscription.empty() || request_.include_undelivered,
           .is_on_only_compared_route = compared_routes_.size() == 1,

@@ -12,8 +12,8 @@ namespace waybill::reconciling {
 
 /// Says how one event has left the store.
 struct DeliveryPath {
-  std::uint64_t kind{0};  ///< The hash of its channel, topic and type.
-  std::uint32_t route{0};
+  std::uint64_t event_kind_hash{0};  ///< The hash of its channel, topic and type.
+  std::uint32_t route_index{0};
   Reach reach{Reach::unknown};
   bool has_route_and_subscription{false};
 };
@@ -25,7 +25,7 @@ class DeliveryPaths {
   DeliveryPaths(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request);
 
   /// Call it for each event that is compared.
-  [[nodiscard]] DeliveryPath of(const Event& event);
+  [[nodiscard]] DeliveryPath path_of(const Event& event);
   void record_arrival(const DeliveryPath& path);
   /// Call it after the last arrival.
   [[nodiscard]] AbsentEventEvidence evidence_for(const DeliveryPath& path) const;

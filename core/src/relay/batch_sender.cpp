@@ -43,7 +43,7 @@ std::vector<Outcome> BatchSender::send_batch(std::span<BegunEvent* const> batch,
   if (static_cast<std::size_t>(batch.back()->event - batch.front()->event) >= batch.size())
     for (const BegunEvent* one : batch) copies.push_back(*one->event);
   const std::span<const Event> events(copies.empty() ? batch.front()->event : copies.data(), batch.size());
-  const Duration started = window_.time();
+  const Duration started = window_.stopwatch_time();
   if (!sends_one_by_one_)
     if (std::optional<std::vector<Outcome>> outcomes = call_transport(events, budget)) return std::move(*outcomes);
   Duration left = budget;

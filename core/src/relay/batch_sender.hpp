@@ -24,7 +24,9 @@ class BatchSender final : public ISender {
 
  private:
   /// The result is never negative, whatever the clock does.
-  [[nodiscard]] Duration elapsed_since(Duration time) const { return std::max(Duration{0}, window_.time() - time); }
+  [[nodiscard]] Duration elapsed_since(Duration time) const {
+    return std::max(Duration{0}, window_.stopwatch_time() - time);
+  }
   [[nodiscard]] std::vector<Outcome> send_batch(std::span<BegunEvent* const> batch, Duration budget);
   [[nodiscard]] std::optional<std::vector<Outcome>> call_transport(std::span<const Event> events,
                                                                    Duration budget) const;

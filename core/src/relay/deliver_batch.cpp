@@ -35,7 +35,7 @@ class BatchDeadlineSender final : public ForwardingSender {
     BegunEvent* next = ForwardingSender::begin_next();
     for (; next != nullptr && is_endpoint_unavailable(*next->event); next = ForwardingSender::begin_next())
       ForwardingSender::end(*next, Outcome::not_attempted("the destination takes nothing now"));
-    return limited(next);
+    return apply_batch_deadline(next);
   }
   [[nodiscard]] bool is_endpoint_unavailable(const Event& event) const {
     return is_destination_down_ || ambiguous_failure_streak_ >= kMaxAmbiguousFailuresInARow ||
@@ -53,9 +53,11 @@ class BatchDeadlineSender final : public ForwardingSender {
       answering_endpoints_.insert(Endpoint::of(endpoint_fields_, event));
     }
   }
-  BegunEvent* begin_follower(BegunEvent& last) override { return limited(ForwardingSender::begin_follower(last)); }
+  BegunEvent* begin_follower(BegunEvent& last) override {
+    return apply_batch_deadline(ForwardingSender::begin_follower(last));
+  }
   /// Sets the delivery's budget to the time that the batch has left, and notes if earlier ones have cut it short.
-  BegunEvent* limited(BegunEvent* delivery) {
+  BegunEvent* apply_batch_deadline(BegunEvent* delivery) {
     if (delivery == nullptr) return nullptr;
     delivery->budget = std::max(Duration{0}, batch_deadline_ - steady_time());
     if (has_any_delivery_ended_ && delivery->budget < timeout_) deliveries_with_short_timeout_.insert(delivery);

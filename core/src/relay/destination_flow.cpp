@@ -65,7 +65,7 @@ void DestinationFlow::mark_unhealthy(EndpointStates::value_type& one) {
   if (!std::exchange(one.second.is_in_unhealthy_list, true)) unhealthy_endpoints_.push_back(&one);
 }
 
-FlowControl* DestinationFlow::open(const FailureUnit& unit) {
+FlowControl* DestinationFlow::find_or_add(const FailureUnit& unit) {
   if (!unit.fields.any()) return &whole_destination_;
   if (!endpoint_fields_.any()) set_endpoint_fields(unit.fields);
   EndpointStates::value_type* const one =
@@ -75,19 +75,20 @@ FlowControl* DestinationFlow::open(const FailureUnit& unit) {
   return &one->second.flow;
 }
 
-// Passes the outcome first to the event's endpoint, and then to the whole destination. FlowControl::cancel() stands in
-// where an outcome says nothing about one of them, and only frees its probe. An `unavailable` that names an endpoint is
-// not held against the whole: if the endpoint has answered, that even shows that the host is up. If it was silent
-// (Outcome::maybe_all), the whole gets an ambiguous failure once enough endpoints have begun to fail.
-void DestinationFlow::record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
-                             SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
+// Passes the outcome first to the event's endpoint, and then to the whole destination. FlowControl::note_not_sent()
+// stands in where an outcome says nothing about one of them, and only frees its probe. An `unavailable` that names an
+// endpoint is not held against the whole: if the endpoint has answered, that even shows that the host is up. If it was
+// silent (Outcome::maybe_all), the whole gets an ambiguous failure once enough endpoints have begun to fail.
+void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
+                                     std::size_t load, SequencedTime now, const FlowSettings& settings,
+                                     std::optional<FailureWeight> weight) {
   const bool is_delivered = outcome.kind == Outcome::Kind::delivered;
   const bool is_unavailable = outcome.kind == Outcome::Kind::unavailable;
   const EndpointFields named =
       outcome.endpoint.any() ? outcome.endpoint : EndpointFields{.event_type = outcome.of_handler};
   if (outcome.kind == Outcome::Kind::not_attempted) {
-    if (FlowControl* const own = find(event)) own->cancel(tried);
-    return whole_destination_.cancel(tried);
+    if (FlowControl* const own = find(event)) own->note_not_sent(tried);
+    return whole_destination_.note_not_sent(tried);
   }
   set_endpoint_fields(named);
   bool is_new_trouble = !is_delivered;
@@ -96,38 +97,41 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const D
                             : nullptr) {
     EndpointState& entry = one->second;
     const bool was_down = entry.flow.down_since().has_value();
-    is_new_trouble = !entry.flow.has_failed_last();
-    entry.flow.record(event, outcome, {tried.begun, load, tried.slots, tried.is_paced}, now, settings, weight);
-    is_new_trouble = is_new_trouble && entry.flow.has_failed_last();
+    is_new_trouble = !entry.flow.has_last_attempt_failed();
+    entry.flow.record_outcome(event, outcome, {tried.started_at, load, tried.sender_slots, tried.supports_pacing}, now,
+                              settings, weight);
+    is_new_trouble = is_new_trouble && entry.flow.has_last_attempt_failed();
     entry.last_outcome_at = now.time;
-    if (!is_delivered) entry.error = outcome.reason;
-    if (now.time - tried.begun.time >= kSlowEndpointThreshold) entry.slow_until = now.time + kSlowEndpointMarkDuration;
+    if (!is_delivered) entry.last_error = outcome.reason;
+    if (now.time - tried.started_at.time >= kSlowEndpointThreshold)
+      entry.slow_until = now.time + kSlowEndpointMarkDuration;
     if (!was_down && entry.flow.down_since() && !unavailable_since_) unavailable_since_ = now.time;
     if (!entry.flow.is_healthy_and_unlimited() || now.time < entry.slow_until) mark_unhealthy(*one);
   } else if (FlowControl* const own = find(event)) {
-    own->cancel(tried);
+    own->note_not_sent(tried);
   }
   newly_failing_endpoints_ = is_delivered ? 0 : newly_failing_endpoints_ + (is_new_trouble ? 1 : 0);
   has_any_delivery_failed_ = has_any_delivery_failed_ || !is_delivered;
   if (!is_unavailable) unavailable_since_.reset();
 
   if (!is_unavailable || !named.any())
-    return whole_destination_.record(event, outcome, tried, now, settings_for_whole_destination(settings), weight);
-  whole_destination_.cancel(tried);
+    return whole_destination_.record_outcome(event, outcome, tried, now, settings_for_whole_destination(settings),
+                                             weight);
+  whole_destination_.note_not_sent(tried);
   if (!outcome.maybe_all) return whole_destination_.note_answer(tried, now);
   // An endpoint that is known to be unreachable is not held against the whole destination again. Its event keeps its
   // place in the queue, and so would be every probe of the destination.
   if (newly_failing_endpoints_ < kMinFailingEndpointsForOutage || !(is_new_trouble || outcome.in_doubt)) return;
   Outcome silence = Outcome::unavailable({});
   silence.in_doubt = true;
-  whole_destination_.record(event, silence, tried, now, settings, weight);
+  whole_destination_.record_outcome(event, silence, tried, now, settings, weight);
 }
 
 // While only a few endpoints fail, their own FlowControl holds back their retries, and the whole must not hold back
 // those of all others.
 FlowSettings DestinationFlow::settings_for_whole_destination(FlowSettings settings) const noexcept {
   if (endpoint_fields_.any() && newly_failing_endpoints_ < kMinFailingEndpointsForOutage)
-    settings.probing.while_failing = false;
+    settings.probing_rules.while_failing = false;
   return settings;
 }
 
@@ -148,7 +152,7 @@ void DestinationFlow::note_claim(Timestamp now, const FlowSettings& settings) {
 void DestinationFlow::try_now(Timestamp now) {
   whole_destination_.try_now(now);
   for (auto* const one : unhealthy_endpoints_) one->second.flow.try_now(now);
-  ++eased_limit_count_;
+  ++limit_relaxation_count_;
 }
 
 // Returns how many events the next claim may take for each unhealthy endpoint: the lowest of its limits, less what the
@@ -168,25 +172,25 @@ std::shared_ptr<const EndpointLimits> DestinationFlow::endpoint_limits_for_claim
   std::erase_if(unhealthy_endpoints_, [&](EndpointStates::value_type* one) {
     EndpointState& entry = one->second;
     const FlowControl& flow = entry.flow;
-    if (!flow.is_healthy_and_unlimited() && !flow.run() &&
-        now - std::max(entry.last_outcome_at, flow.next_try({})) > kForgetIdleEndpointAfter)
+    if (!flow.is_healthy_and_unlimited() && !flow.failure_run() &&
+        now - std::max(entry.last_outcome_at, flow.next_try_time({})) > kForgetIdleEndpointAfter)
       entry.flow = {};
     // Twice the concurrency lets one event wait for each that is in flight.
     std::size_t most =
         std::min({flow.claim_limit(now), flow.starts_allowed_within(use.prefetch_horizon),
-                  flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),
+                  flow.concurrency_limit() == kUnlimited ? kUnlimited : 2 * flow.concurrency_limit(),
                   use.slow_endpoint_limit != 0 && now < entry.slow_until ? use.slow_endpoint_limit : kUnlimited});
     const auto held = use.endpoints.find(one->first);
-    if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.events);
+    if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.event_count);
     if (most != kUnlimited) limits.most.emplace(one->first, most);
     // When this count rises, the store searches its backlog anew for events that it has skipped. A probe does not raise
     // it, or the store would start over for each probe and never get to the end of the backlog.
-    if (std::exchange(entry.last_claim_limit, most) < most && !flow.is_probing()) ++eased_limit_count_;
+    if (std::exchange(entry.last_claim_limit, most) < most && !flow.is_probing()) ++limit_relaxation_count_;
     entry.is_in_unhealthy_list = !flow.is_healthy_and_unlimited() || now < entry.slow_until || entry.is_reported_down ||
                                  entry.is_reported_failing;
     return !entry.is_in_unhealthy_list;
   });
-  limits.recoveries = eased_limit_count_;
+  limits.recoveries = limit_relaxation_count_;
   return limits.most.empty() ? nullptr : std::make_shared<const EndpointLimits>(std::move(limits));
 }
 
@@ -195,7 +199,7 @@ std::shared_ptr<const RetryLimits> DestinationFlow::retry_limits_for_claim(const
                                                                            const FlowSettings& settings) {
   RetryLimits limits{whole_destination_.retry_limit(now, settings_for_whole_destination(settings)), endpoint_fields_};
   if (has_any_delivery_failed_ && use.slots != kUnlimited)
-    limits.all = std::min(limits.all, whole_destination_.take_retry_allowance(use.slots, use.retries));
+    limits.all = std::min(limits.all, whole_destination_.take_retry_allowance(use.slots, use.retry_count));
   for (const auto* const one : unhealthy_endpoints_)
     if (const std::size_t most = one->second.flow.retry_limit(now, settings); most != kUnlimited)
       limits.most.emplace(one->first, most);
@@ -203,7 +207,7 @@ std::shared_ptr<const RetryLimits> DestinationFlow::retry_limits_for_claim(const
   return std::make_shared<const RetryLimits>(std::move(limits));
 }
 
-std::optional<Timestamp> DestinationFlow::next_probe(Timestamp now, const FlowSettings& settings) const {
+std::optional<Timestamp> DestinationFlow::next_useful_claim_time(Timestamp now, const FlowSettings& settings) const {
   std::optional<Timestamp> next;
   const auto consider = [&](const FlowControl& flow, const FlowSettings& own) {
     for (const std::optional<Timestamp>& time :
@@ -220,7 +224,7 @@ PausedEndpoint DestinationFlow::as_paused_endpoint(const EndpointStates::value_t
   const EndpointState& entry = one.second;
   return {one.first.name(endpoint_fields_),
           entry.flow.down_since().value_or(entry.last_outcome_at) - settings.clock_offset,
-          entry.flow.next_try(settings) - settings.clock_offset, entry.error};
+          entry.flow.next_try_time(settings) - settings.clock_offset, entry.last_error};
 }
 
 // An endpoint is reported as failing only with the probing flags that a preset turns on (see flow_control.hpp).
@@ -234,7 +238,7 @@ void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSet
       if (!is_down) news.back.push_back(one->first.name(endpoint_fields_));
     }
     const bool is_failing =
-        entry.flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion);
+        entry.flow.is_failing() && (settings.probing_rules.while_failing || settings.probing_rules.in_proportion);
     if (std::exchange(entry.is_reported_failing, is_failing) != is_failing) {
       if (is_failing) news.failing.push_back(as_paused_endpoint(*one, settings));
       if (!is_failing) news.recovered.push_back(one->first.name(endpoint_fields_));
@@ -252,19 +256,20 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
     const FlowControl& flow = one->second.flow;
     if (state.limits.size() < kMaxEndpointsInStatus)
       flow.report_limits(one->first.name(endpoint_fields_), state.limits);
-    if (flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion) &&
+    if (flow.is_failing() && (settings.probing_rules.while_failing || settings.probing_rules.in_proportion) &&
         !whole_destination_.is_failing() &&
-        flow.run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
-      state.failing_since = flow.run()->since - offset;
+        flow.failure_run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
+      state.failing_since = flow.failure_run()->since - offset;
       state.failing_endpoint = one->first.name(endpoint_fields_);
     }
     if (!flow.down_since()) continue;
     if (++state.endpoints_paused <= kMaxEndpointsInStatus)
       state.endpoints.push_back(as_paused_endpoint(*one, settings));
-    next = std::min(next, flow.next_try(settings));
+    next = std::min(next, flow.next_try_time(settings));
   }
-  if (whole_destination_.is_failing()) state.failing_since = whole_destination_.run()->since - offset;
-  if (whole_destination_.down_since()) next = whole_destination_.next_try(settings_for_whole_destination(settings));
+  if (whole_destination_.is_failing()) state.failing_since = whole_destination_.failure_run()->since - offset;
+  if (whole_destination_.down_since())
+    next = whole_destination_.next_try_time(settings_for_whole_destination(settings));
   const std::optional<Timestamp> since =
       whole_destination_.down_since() ? whole_destination_.down_since() : unavailable_since_;
   if (!since || next == Timestamp::max()) return;
@@ -272,7 +277,8 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
   state.next_try = next - offset;
 }
 
-void DestinationFlow::for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const {
+void DestinationFlow::for_each_flow_control(
+    const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const {
   visit({}, whole_destination_);
   for (const auto* const one : unhealthy_endpoints_) visit({endpoint_fields_, one->first}, one->second.flow);
 }

@@ -12,11 +12,11 @@ namespace waybill {
 /// What a window already holds when it makes a claim. The limits for the claim take that into account.
 struct WindowOccupancy {
   struct EndpointOccupancy {
-    std::size_t events{0};
+    std::size_t event_count{0};
     Duration longest_in_flight{0};  ///< The longest time for which one of them has been under way.
   };
   std::size_t slots{kUnlimited};
-  std::size_t retries{0};
+  std::size_t retry_count{0};
   Duration prefetch_horizon{0};  ///< The window claims the work for this much time in advance.
   /// The most events that the window may hold for one slow endpoint; 0 for no limit.
   std::size_t slow_endpoint_limit{0};
@@ -32,9 +32,9 @@ struct WindowOccupancy {
 /// only once 16 different endpoints have begun to fail with no delivery in between.
 class DestinationFlow {
  public:
-  [[nodiscard]] FlowControl& whole() noexcept { return whole_destination_; }
+  [[nodiscard]] FlowControl& whole_destination() noexcept { return whole_destination_; }
   /// Returns the fields of an event that select its endpoint. None is set if the destination has only one endpoint.
-  [[nodiscard]] EndpointFields fields() const noexcept { return endpoint_fields_; }
+  [[nodiscard]] EndpointFields endpoint_fields() const noexcept { return endpoint_fields_; }
   /// Returns nullptr if the destination has one endpoint, or the event's is not remembered.
   [[nodiscard]] FlowControl* find(const Event& event);
   /// Returns the FlowControl that decides what this outcome costs: that of the event's endpoint if the outcome names
@@ -42,12 +42,12 @@ class DestinationFlow {
   [[nodiscard]] FlowControl& flow_control_for(const Event& event, const Outcome& outcome);
   /// Returns the unit's FlowControl, and creates it if needed. Returns nullptr if too many endpoints are in trouble, or
   /// if the unit was recorded for an earlier URL of the route.
-  [[nodiscard]] FlowControl* open(const FailureUnit& unit);
+  [[nodiscard]] FlowControl* find_or_add(const FailureUnit& unit);
   void set_endpoint_fields(EndpointFields fields);
 
   /// Records one outcome. `load` is the number of deliveries that were under way to the event's endpoint when it began.
-  void record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
-              SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight = {});
+  void record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
+                      SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight = {});
   void note_claim(Timestamp now, const FlowSettings& settings);
   void try_now(Timestamp now);
 
@@ -63,19 +63,19 @@ class DestinationFlow {
   /// As in FlowControl. An endpoint's trouble counts only while no other has delivered since it began.
   [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const;
   /// Returns when a claim is next worth making: a pause ends, retries may go, or a condition `down` expires.
-  [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now, const FlowSettings& settings) const;
+  [[nodiscard]] std::optional<Timestamp> next_useful_claim_time(Timestamp now, const FlowSettings& settings) const;
 
   /// Adds to `news` the endpoints that have gone down, begun to fail or recovered since the last call.
   void report_changes(EndpointBreakers::News& news, const FlowSettings& settings);
   void describe(DestinationState& state, const FlowSettings& settings) const;
   /// Calls `visit` for the whole destination, and for each endpoint in `unhealthy_endpoints_`.
-  void for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const;
+  void for_each_flow_control(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const;
   [[nodiscard]] bool has_unhealthy_endpoints() const noexcept { return !unhealthy_endpoints_.empty(); }
 
  private:
   struct EndpointState {
     FlowControl flow{};
-    std::string error{};
+    std::string last_error{};
     Timestamp last_outcome_at{};  ///< The time of its last outcome.
     Timestamp slow_until{};
     std::size_t last_claim_limit{kUnlimited};  ///< Its limit in the last claim.
@@ -99,7 +99,7 @@ class DestinationFlow {
   std::size_t newly_failing_endpoints_{0};
   bool has_any_delivery_failed_{false};
   /// Rises when a limit is eased, so that the store reconsiders events that it skipped.
-  std::uint64_t eased_limit_count_{0};
+  std::uint64_t limit_relaxation_count_{0};
   /// When an endpoint went down, if all outcomes since then were `unavailable`.
   std::optional<Timestamp> unavailable_since_;
 };

@@ -2,10 +2,10 @@
 // claimed events into each route's window (its buffer of events being delivered), and collects their outcomes as
 // settlements (the changes to record in the store).
 //
-// A relay calls admit() before a claim, take() with the claimed events, and collect() for the outcomes. Each route's
-// "gate" (its flow control and rate limit) gives admit() a "pass", a permit for a number of events. There are two ways
-// to send: either another thread calls deliver() while the relay goes on claiming, or take() sends the events itself
-// and returns when all have ended.
+// A relay calls admit() before a claim, accept_claimed_events() with the claimed events, and collect_settlements() for
+// the outcomes. Each route's "gate" (its flow control and rate limit) gives admit() a "pass", a permit for a number of
+// events. There are two ways to send: either another thread calls deliver() while the relay goes on claiming, or
+// accept_claimed_events() sends the events itself and returns when all have ended.
 
 #include "relay/dispatcher.hpp"
 
@@ -85,9 +85,9 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   }
 }
 
-std::size_t Dispatcher::held() {
+std::size_t Dispatcher::held_event_count() {
   std::size_t sum = 0;
-  for (RouteWindow* const one : windows_with_transport_) sum += one->window().load().held();
+  for (RouteWindow* const one : windows_with_transport_) sum += one->window().load().event_count();
   return sum;
 }
 
@@ -122,7 +122,7 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
     const RouteWindow::ClaimCapacity room = route.transport && !is_stopping() && !was_delivery_forbidden_
-                                                ? windows_[at].room()
+                                                ? windows_[at].claim_capacity()
                                                 : RouteWindow::ClaimCapacity{};
     if (route.transport) passes[at] = windows_[at].admit(std::min(request.limit, room.events), now);
     if (passes[at].is_single()) request.limit = 1;
@@ -136,7 +136,7 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   return passes;
 }
 
-std::string_view Dispatcher::name_of(std::size_t route) const {
+std::string_view Dispatcher::route_name(std::size_t route) const {
   return route < routes_.size() ? std::string_view{routes_[route].name} : std::string_view{};
 }
 
@@ -166,7 +166,8 @@ std::vector<std::vector<Event>> Dispatcher::split_by_route(std::vector<Event> cl
 
 // Hands the claimed events to their routes' windows. Events that can't be sent now are released, which gives them back
 // to the store without costing an attempt. Returns whether another thread must now call deliver().
-bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, PendingSettlements& done) {
+bool Dispatcher::accept_claimed_events(std::vector<Event> claimed, Passes passes, Timestamp now,
+                                       PendingSettlements& done) {
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::size_t count = claimed.size();
   std::vector<std::vector<Event>> by_route = split_by_route(std::move(claimed), done);
@@ -194,7 +195,7 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
     if (delivers_on_other_thread_) continue;
     while (needs_delivery) needs_delivery = windows_[at].deliver(Duration{0}).has_events_left;
-    collect_from(at, now = store_clock_(), done);
+    collect_route_settlements(at, now = store_clock_(), done);
   }
   return needs_delivery;
 }
@@ -214,7 +215,7 @@ void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, T
     if (ages.age_of(event, now) <= most || is_critical(options_, event.event_type)) return false;
     done.add({token_of(event), Command::reject, {}, std::string(kOlderThanMaxAge), true, routes_[route].name}, route,
              event.event_type);
-    done.origins.back().is_too_old = true;
+    done.event_infos.back().is_too_old = true;
     ages.record_settlement(event, done.settlements.back(), now);
     return true;
   });
@@ -243,30 +244,30 @@ bool Dispatcher::must_release_to_isolate_suspect(const std::vector<std::vector<E
 }
 
 // An event that is claimed in vain costs two writes. So each such event lowers the bound on the size of claims by 1,
-// and collect_from() raises it by a half for each event that was sent.
+// and collect_route_settlements() raises it by a half for each event that was sent.
 void Dispatcher::release(const Event& event, PendingSettlements& done) {
   done.release(event);
   --adaptive_claim_limit_;
 }
 
-void Dispatcher::collect(Timestamp now, PendingSettlements& done) {
-  for (std::size_t at = 0; at < routes_.size(); ++at) collect_from(at, now, done);
+void Dispatcher::collect_settlements(Timestamp now, PendingSettlements& done) {
+  for (std::size_t at = 0; at < routes_.size(); ++at) collect_route_settlements(at, now, done);
 }
 
-void Dispatcher::collect_from(std::size_t route, Timestamp now, PendingSettlements& done) {
-  const std::size_t count = windows_[route].window().load().ended;
+void Dispatcher::collect_route_settlements(std::size_t route, Timestamp now, PendingSettlements& done) {
+  const std::size_t count = windows_[route].window().load().ready_to_record;
   if (count == 0) return;
   // The window has a clock of its own. Adding `zero` to one of its times gives the store's time.
-  const Timestamp zero = now - windows_[route].window().time();
+  const Timestamp zero = now - windows_[route].window().stopwatch_time();
   done.settlements.reserve(done.settlements.size() + count);
-  done.origins.reserve(done.origins.size() + count);
+  done.event_infos.reserve(done.event_infos.size() + count);
   for (EndedEvents& ended : windows_[route].window().take_ended()) {
     for (const Outcome& outcome : ended.outcomes) adaptive_claim_limit_ += is_untried(outcome) ? -1 : 0.5;
     const std::size_t first = done.settlements.size();
     outcome_settlers_[route].settle_outcomes(ended, zero, done);
     if (!age_limit_ || !routes_[route].max_age) continue;
     for (std::size_t at = 0; at < ended.events.size(); ++at)
-      age_limit_->record_settlement(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended);
+      age_limit_->record_settlement(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended_at);
   }
 }
 
@@ -282,7 +283,7 @@ std::optional<Duration> Dispatcher::step_due_in() {
   return due ? std::optional(std::max(Duration{0}, *due - options_.stopwatch())) : std::nullopt;
 }
 
-void Dispatcher::expire(const ExpiredLease& lease, Timestamp now, PendingSettlements& done) const {
+void Dispatcher::settle_expired_lease(const ExpiredLease& lease, Timestamp now, PendingSettlements& done) const {
   const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
   Settlement settlement{
       lease.token, Command::expire, now, std::string(kLeaseExpired),

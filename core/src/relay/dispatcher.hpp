@@ -10,14 +10,15 @@
 
 namespace waybill {
 
-/// Sizes each claim by what the routes can take (admit()), puts the claimed events into the routes' windows (take()),
-/// and turns their outcomes into settlements (collect()). It never uses the store, so the same code serves a Relay and
-/// a subscription, which keep their state in different tables.
+/// Sizes each claim by what the routes can take (admit()), puts the claimed events into the routes' windows
+/// (accept_claimed_events()), and turns their outcomes into settlements (collect_settlements()). It never uses the
+/// store, so the same code serves a Relay and a subscription, which keep their state in different tables.
 ///
 /// Every event passes through a window. The only choice is who runs the window's sender. Usually another thread calls
 /// deliver(), while further steps claim and record. That is so for subscriptions, and for a relay that has
 /// RelayOptions::on_work and exactly one transport, if that has a sender or RelayOptions::overlap is set. Otherwise
-/// take() itself runs the sender until the window is empty, so that the next step finds nothing to do for it.
+/// accept_claimed_events() itself runs the sender until the window is empty, so that the next step finds nothing to do
+/// for it.
 ///
 /// Thread-compatible, but one other thread at a time may call deliver(), and any thread may call request_stop(),
 /// interrupt() and the const methods.
@@ -26,8 +27,8 @@ class Dispatcher {
   using Passes = std::vector<Gate::Pass>;    ///< The list has one element for each route.
   using Clock = std::function<Timestamp()>;  ///< A Clock returns the store's time.
 
-  /// Without a `store_clock` it serves a subscription: it has one route, and never delivers within take().
-  /// Throws ConfigError for options that contradict each other.
+  /// Without a `store_clock` it serves a subscription: it has one route, and never delivers within
+  /// accept_claimed_events(). Throws ConfigError for options that contradict each other.
   Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
              LogSink log, Clock store_clock = {}, const StoreTraits& store = {.holds_retries = true});
   Dispatcher(const Dispatcher&) = delete;
@@ -37,15 +38,16 @@ class Dispatcher {
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
   /// Takes the events of a claim, of which there must be at least one. `done` must be empty, and gets a settlement for
   /// each event that has ended by the return. Returns whether the caller must have deliver() called.
-  [[nodiscard]] bool take(std::vector<Event> claimed, Passes passes, Timestamp now, PendingSettlements& done);
+  [[nodiscard]] bool accept_claimed_events(std::vector<Event> claimed, Passes passes, Timestamp now,
+                                           PendingSettlements& done);
 
   /// Returns the windows of the routes that have a transport. A subscription has exactly one, which is route_window().
   [[nodiscard]] std::span<RouteWindow* const> windows() noexcept { return windows_with_transport_; }
   [[nodiscard]] RouteWindow& route_window() noexcept { return *windows_with_transport_.front(); }
   /// Returns how many events the windows hold.
-  [[nodiscard]] std::size_t held();
+  [[nodiscard]] std::size_t held_event_count();
   /// Adds a settlement for each event that has ended.
-  void collect(Timestamp now, PendingSettlements& done);
+  void collect_settlements(Timestamp now, PendingSettlements& done);
   /// Runs the sender for up to `wait`, where another thread does that. Returns whether it must be called again.
   [[nodiscard]] bool deliver(Duration wait);
   /// Returns in how long the window needs a step of the relay, or nullopt if it needs none before `on_outcomes`.
@@ -53,7 +55,7 @@ class Dispatcher {
 
   /// Counts an attempt against an event whose lease has run out, so that one which crashes its relay ends up dead. If
   /// it has attempts left it is due at once, so that a crash costs no more than one lease.
-  void expire(const ExpiredLease& lease, Timestamp now, PendingSettlements& done) const;
+  void settle_expired_lease(const ExpiredLease& lease, Timestamp now, PendingSettlements& done) const;
   /// Notes in `result` whether a destination is gone for good, and when a blocked one may be tried again.
   void set_next_due(StepResult& result, Timestamp now);
   /// No further event is begun.
@@ -64,7 +66,7 @@ class Dispatcher {
 
   [[nodiscard]] const std::vector<Route>& routes() const noexcept { return routes_; }
   [[nodiscard]] const RelayOptions& options() const noexcept { return options_; }
-  [[nodiscard]] std::string_view name_of(std::size_t route) const;
+  [[nodiscard]] std::string_view route_name(std::size_t route) const;
 
  private:
   [[nodiscard]] std::vector<std::vector<Event>> split_by_route(std::vector<Event> claimed, PendingSettlements& done);
@@ -78,7 +80,7 @@ class Dispatcher {
                                                      std::size_t claimed, Passes& passes, Timestamp now);
   /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.
   void raise_attempt_limits(const Route& route, std::vector<Event>& events) const;
-  void collect_from(std::size_t route, Timestamp now, PendingSettlements& done);
+  void collect_route_settlements(std::size_t route, Timestamp now, PendingSettlements& done);
 
   std::vector<Route> routes_;
   RelayOptions options_;

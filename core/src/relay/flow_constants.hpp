@@ -11,6 +11,7 @@
 namespace waybill::flow_constants {
 
 using namespace std::chrono_literals;
+using Seconds = std::chrono::duration<double>;
 
 // Streaks and pauses.
 

@@ -21,25 +21,25 @@
 //  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //
-// These are the rules with a preset (defined below). Without one, the flags of FlowSettings::probing are off by
-// default: a single refusal pauses the endpoint, pauses double, and each `retry` outcome costs an attempt.
+// These are the rules with a preset (defined below). Without one, the flags of FlowSettings::probing_rules are off by
+// default: a single refusal pauses the endpoint, pauses double, and each `retry_policy` outcome costs an attempt.
 //
 // What happens to an event that gets HTTP 429 depends on whether its store has a preset. A preset is a named set of
 // recommended settings, `production` or `device`, that is kept in the store and given once, as in `waybill init
 // --preset production`. Both set `on-failing=wait`, `probes=proportional` and a retry policy of 40 attempts, which turn
-// on the flags of FlowSettings::probing. With a preset:
+// on the flags of FlowSettings::probing_rules. With a preset:
 //
 //  1. The HTTP transport (http_outcome.cpp) reports the outcome `unavailable` with the Retry-After and three flags:
 //     `never_counts` (it must cost no attempt), `in_doubt` (it may concern only this event) and `overloaded`.
 //  2. Window::end() frees the slot. If aggregates are ordered, the later events of the same aggregate go back to the
 //     store unsent. Throttle::end() passes the outcome on at once, and it arrives in note_failure() of this class.
 //  3. note_overload() cuts the endpoint's rate, usually to 70%, unless the Retry-After is longer than 2 seconds or the
-//     endpoint has never delivered. Throttle::begin() spaces the following requests by that rate.
+//     endpoint has never delivered. Throttle::try_begin() spaces the following requests by that rate.
 //  4. If other events are being delivered, the endpoint stays up. If none was delivered in the last second, or this is
 //     the 16th refusal in a row, count_ambiguous_failure() marks it as down. All retries then wait for the Retry-After
 //     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
 //  5. In the relay's next step, OutcomeSettler::settle_without_attempt() has the event stored as failed with an
-//     unchanged `retry_count`. So no number of 429s makes an event dead. delay_without_attempt() gives its due time:
+//     unchanged `retry_count`. So no number of 429s makes an event dead. uncharged_retry_delay() gives its due time:
 //     after the Retry-After or the retry delay, whichever is longer. The Retry-After of an endpoint that is down stays
 //     in memory instead, where `waybill try` can overrule it.
 //  6. When the event is due, a claim takes it again, as far as claim_limit() and retry_limit() allow.
@@ -66,35 +66,37 @@ namespace waybill {
 
 inline constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max();
 
-/// A point in the flow control's time, which never goes back. The `number` rises with each moment, so it also orders
-/// things that happen at the same time. The number 0 means "never".
+/// A point in the flow control's time, which never goes back. The `sequence_number` rises with each moment, so it also
+/// orders things that happen at the same time. The number 0 means "never".
 struct SequencedTime {
   Timestamp time{};
-  std::uint64_t number{0};
+  std::uint64_t sequence_number{0};
 };
 
 /// The circumstances in which one delivery began. FlowControl needs them to interpret the outcome.
 struct DeliveryStart {
-  SequencedTime begun{};
-  std::size_t load{1};            ///< The number of deliveries under way then, including this one.
-  std::size_t slots{kUnlimited};  ///< The most deliveries that the sender can have under way.
-  bool is_paced{false};           ///< The sender can keep to a rate. One that sends whole batches can't.
+  SequencedTime started_at{};
+  std::size_t in_flight_count{1};        ///< The number of deliveries under way then, including this one.
+  std::size_t sender_slots{kUnlimited};  ///< The most deliveries that the sender can have under way.
+  bool supports_pacing{false};           ///< The sender can keep to a rate. One that sends whole batches can't.
 };
 
 /// The settings of the flow control, which come from the route and from the rules of its store.
 struct FlowSettings {
-  BreakerOptions pauses{};
-  Probing probing{};
-  const RetryPolicy* retry{nullptr};  ///< Required for the questions about what a failure costs.
-  Duration timeout{0};                ///< The timeout of one delivery. With 0, queueing is not detected.
-  Duration clock_offset{0};           ///< How far the flow control's time is ahead of the store's.
+  BreakerOptions breaker_options{};
+  Probing probing_rules{};
+  const RetryPolicy* retry_policy{nullptr};  ///< Required for the questions about what a failure costs.
+  Duration timeout{0};                       ///< The timeout of one delivery. With 0, queueing is not detected.
+  Duration clock_offset{0};                  ///< How far the flow control's time is ahead of the store's.
 
   /// Returns whether the pauses of an outage grow in proportion to its length. Otherwise they double.
-  [[nodiscard]] bool has_proportional_pauses() const { return probing.in_proportion && !pauses.always_doubles; }
+  [[nodiscard]] bool has_proportional_pauses() const {
+    return probing_rules.in_proportion && !breaker_options.always_doubles;
+  }
 };
 
 /// Returns the run of failures with all its times moved forward by `offset`.
-[[nodiscard]] inline FailureRun shifted(const FailureRun& run, Duration offset) noexcept {
+[[nodiscard]] inline FailureRun shifted_in_time(const FailureRun& run, Duration offset) noexcept {
   return {run.since + offset, run.joined + offset, run.is_failing, run.hours, run.hour_began + offset};
 }
 
@@ -117,9 +119,9 @@ class FlowControl {
   /// uses up the extra room that successful retries have earned.
   [[nodiscard]] std::size_t take_retry_allowance(std::size_t slots, std::size_t held) noexcept;
   /// Returns how many deliveries may be under way at once, or kUnlimited.
-  [[nodiscard]] std::size_t concurrency() const noexcept;
+  [[nodiscard]] std::size_t concurrency_limit() const noexcept;
   /// Returns whether one more delivery may begin. While the endpoint is down, a burst begins with one, then two.
-  [[nodiscard]] bool has_room(std::size_t under_way, Timestamp now) const noexcept;
+  [[nodiscard]] bool can_begin_delivery(std::size_t under_way, Timestamp now) const noexcept;
   /// Returns how many deliveries the current rate allows within `time`, or kUnlimited.
   [[nodiscard]] std::size_t starts_allowed_within(Duration time) const noexcept;
   /// Returns the earliest time at which the rate allows the next delivery.
@@ -136,12 +138,12 @@ class FlowControl {
   // What happens.
 
   /// Records that a delivery begins. `is_alone` says that no other delivery to the endpoint is under way.
-  void begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
+  void note_delivery_start(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
   /// Records that the event was not sent after all. If it was the probe, another event may take its place.
-  void cancel(const DeliveryStart& tried) noexcept;
+  void note_not_sent(const DeliveryStart& tried) noexcept;
   /// Records the outcome of a delivery. Without a `weight`, the weight follows from the event's earlier failures.
-  void record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
-              const FlowSettings& settings, std::optional<FailureWeight> weight = {});
+  void record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
+                      const FlowSettings& settings, std::optional<FailureWeight> weight = {});
   /// Records that the receiver has answered, which ends a pause. It is also called on the whole destination when one of
   /// its endpoints has answered with a refusal.
   void note_answer(const DeliveryStart& tried, SequencedTime now) noexcept;
@@ -155,19 +157,19 @@ class FlowControl {
 
   // What a failure costs.
 
-  /// Returns how many attempts the outcome `retry` costs: none, one, or all that are left. `was_failing` says that the
-  /// event was sent to a destination that was known to be failing.
-  [[nodiscard]] std::int32_t attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
-                                          const FlowSettings& settings) const;
+  /// Returns how many attempts the outcome `retry_policy` costs: none, one, or all that are left. `was_failing` says
+  /// that the event was sent to a destination that was known to be failing.
+  [[nodiscard]] std::int32_t attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
+                                                const FlowSettings& settings) const;
   /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
   /// retry_limit() may still hold it back. With nullopt, the event keeps its old due time.
-  [[nodiscard]] std::optional<Duration> delay_without_attempt(const Event& event, const Outcome& outcome,
+  [[nodiscard]] std::optional<Duration> uncharged_retry_delay(const Event& event, const Outcome& outcome,
                                                               const FlowSettings& settings) const;
   /// Returns how often the event was refused again although other events were delivered in between.
   [[nodiscard]] unsigned repeated_refusals_of(const Event& event) const;
   /// Returns the length of the next pause: a fifth of the time that the trouble has lasted, within the settings'
   /// bounds.
-  [[nodiscard]] Duration pause(Timestamp now, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] Duration next_pause_length(Timestamp now, const FlowSettings& settings) const noexcept;
 
   // Views.
 
@@ -175,14 +177,14 @@ class FlowControl {
   [[nodiscard]] bool is_failing() const noexcept { return failure_run_ && failure_run_->is_failing; }
   [[nodiscard]] std::optional<Timestamp> down_since() const noexcept { return down_since_; }
   /// Returns when the current pause, Retry-After and wait for a round of retries are all over.
-  [[nodiscard]] Timestamp next_try(const FlowSettings& settings) const noexcept;
+  [[nodiscard]] Timestamp next_try_time(const FlowSettings& settings) const noexcept;
   /// Returns how often the endpoint has gone down, or a probe has found it still down.
-  [[nodiscard]] std::uint64_t outages() const noexcept { return outage_count_; }
+  [[nodiscard]] std::uint64_t outage_count() const noexcept { return outage_count_; }
   /// Returns whether events are sent one at a time, as probes.
   [[nodiscard]] bool is_probing() const noexcept { return probe_reason_ != ProbeReason::none; }
   [[nodiscard]] bool is_unreachable() const noexcept { return probe_reason_ == ProbeReason::after_unreachable; }
-  [[nodiscard]] bool has_failed_last() const noexcept { return failure_streak_ > 0 || down_since_; }
-  [[nodiscard]] std::optional<Timestamp> delivered_at() const noexcept;
+  [[nodiscard]] bool has_last_attempt_failed() const noexcept { return failure_streak_ > 0 || down_since_; }
+  [[nodiscard]] std::optional<Timestamp> last_delivery_time() const noexcept;
   /// Appends the rate and the concurrency to `limits`, each only if it is lowered.
   void report_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const;
   /// Returns whether the endpoint has no current failure and no limit, so that claims and views can ignore it.
@@ -191,7 +193,7 @@ class FlowControl {
   // The run of failures, which relays share through the store.
 
   /// Returns the failures since the last delivery, or nullopt if there are none.
-  [[nodiscard]] const std::optional<FailureRun>& run() const noexcept { return failure_run_; }
+  [[nodiscard]] const std::optional<FailureRun>& failure_run() const noexcept { return failure_run_; }
   /// Returns whether the run is more than a stray error.
   [[nodiscard]] bool is_failure_run_lasting() const noexcept {
     return failure_run_ && (failure_run_->is_failing || has_failed_retry_);
@@ -203,19 +205,19 @@ class FlowControl {
   /// Returns whether a probe is overdue, so that no event may be left for one.
   [[nodiscard]] bool is_probe_overdue(Timestamp now) const noexcept;
   /// Merges a run that is recorded in the store into this endpoint's own.
-  void adopt(const FailureRun& noted) noexcept;
+  void merge_stored_failure_run(const FailureRun& noted) noexcept;
   /// Ends the run without a delivery of this relay. `emptied_at` is set if that is because no failed event is left.
-  void end_run(std::optional<Timestamp> emptied_at) noexcept;
+  void end_failure_run(std::optional<Timestamp> emptied_at) noexcept;
 
  private:
   /// Says why new events go one at a time.
   enum class ProbeReason : std::uint8_t { none, after_unreachable, after_refusal, after_ambiguous_failure };
   /// What is remembered of an event that found the endpoint unavailable, perhaps through its own fault.
   struct RefusedEvent {
-    std::uint64_t at{0};       ///< The SequencedTime::number of its last failure.
-    std::uint64_t outages{0};  ///< The value of outages() at that failure.
-    unsigned repeats{0};       ///< See repeated_refusals_of().
-    unsigned failures{0};
+    std::uint64_t last_failure_seq{0};         ///< The SequencedTime::sequence_number of its last failure.
+    std::uint64_t outage_count_at_failure{0};  ///< The value of outages() at that failure.
+    unsigned repeated_refusals{0};             ///< See repeated_refusals_of().
+    unsigned failure_count{0};
     /// Without a preset, the same event would be every probe. So at this number of failures it is deferred, which lets
     /// another event be the probe.
     unsigned defer_at_failures{flow_constants::kProbesBeforeDeferral};
@@ -225,10 +227,10 @@ class FlowControl {
   /// A possible outage. It begins when an event finds the endpoint unavailable, and ends when a later request gets an
   /// answer. If the relay was raising the load when it began, the load has probably caused it.
   struct PossibleOutage {
-    SequencedTime begun{};
-    std::size_t load{0};  ///< The load at its start if the load was being raised then, and otherwise 0.
-    Duration length{0};   ///< Counted from the start of the first delivery that failed.
-    Timestamp ended{};
+    SequencedTime started_at{};
+    std::size_t in_flight_at_start{0};  ///< The load at its start if the load was being raised then, and otherwise 0.
+    Duration length{0};                 ///< Counted from the start of the first delivery that failed.
+    Timestamp ended_at{};
   };
 
   void note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now, const FlowSettings& settings);
@@ -249,7 +251,7 @@ class FlowControl {
   void count_ambiguous_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                                SequencedTime now, const FlowSettings& settings);
   /// Adds the failure to the run. The third different event with full weight makes the endpoint `failing`.
-  void extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
+  void extend_failure_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
   void mark_down(Timestamp now) noexcept;
   /// Holds back all events for a pause, after which they are sent one at a time until the endpoint answers.
   void begin_pause(ProbeReason probes, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
@@ -259,7 +261,7 @@ class FlowControl {
     return std::max(next_retry_round_, retry_after_end_);
   }
   /// Returns whether retries are sent only in small rounds, with a pause between the rounds.
-  [[nodiscard]] bool holds_retries(const FlowSettings& settings) const noexcept;
+  [[nodiscard]] bool is_limiting_retries(const FlowSettings& settings) const noexcept;
 
   [[nodiscard]] bool has_queued_at_receiver(const DeliveryStart& tried, const FlowSettings& settings) const noexcept;
   /// Returns the rate that the sender would reach with all its slots. A limit above that has no effect.
@@ -296,12 +298,13 @@ class FlowControl {
   Timestamp next_retry_round_{};         ///< When the next round of retries may be sent.
   std::size_t earned_retry_credits_{0};  ///< Extra retries for the next claim: two for each that has succeeded.
   std::unordered_map<std::int64_t, RefusedEvent> refused_events_;  ///< The key is the event's id.
-  std::uint64_t refused_delivered_seq_{0};  ///< The SequencedTime::number at which a refused event was last delivered.
+  /// The SequencedTime::sequence_number at which a refused event was last delivered.
+  std::uint64_t last_refused_event_success_seq_{0};
   std::optional<FailureRun> failure_run_;
   std::array<std::optional<std::int64_t>, 2> first_failed_event_ids_{};  ///< The run's first different events.
   bool has_failed_retry_{false};
   bool is_failure_run_stored_{false};
-  Timestamp runs_ended_before_{};  ///< Runs that began before this time are over. See is_failure_run_over().
+  Timestamp failure_run_cutoff_{};  ///< Runs that began before this time are over. See is_failure_run_over().
 
   // Pauses and probes.
   std::optional<Timestamp> down_since_;
@@ -309,9 +312,9 @@ class FlowControl {
   ProbeReason probe_reason_{ProbeReason::none};
   Duration pause_length_{0};
   Timestamp pause_end_{};
-  /// The SequencedTime::number of the pause's start. Requests from before it are no probes.
+  /// The SequencedTime::sequence_number of the pause's start. Requests from before it are no probes.
   std::uint64_t pause_start_seq_{0};
-  std::size_t refusals_to_pause_{0};  ///< The number of refusals in a row at which the next pause begins.
+  std::size_t refusal_pause_threshold_{0};  ///< The number of refusals in a row at which the next pause begins.
   Timestamp retry_after_end_{};
   Timestamp probe_deadline_{};                ///< The probe under way keeps other events out until then at most.
   std::optional<Timestamp> probe_due_since_;  ///< Since then a probe has been due, and no event was sent.
@@ -319,10 +322,10 @@ class FlowControl {
   std::uint64_t last_ramp_seq_{0};            ///< When it last doubled. Only a later request doubles it again.
 
   // The limits.
-  double rate_{kNoLimit};               ///< In deliveries a second.
+  double rate_limit_{kNoLimit};         ///< In deliveries a second.
   std::uint64_t last_rate_cut_seq_{0};  ///< Only a request that began after this can cause another cut.
   Timestamp next_send_at_{};
-  double concurrency_{kNoLimit};
+  double concurrency_limit_{kNoLimit};
   std::uint64_t concurrency_cut_seq_{0};  ///< Only a request that began after this can cause a cut for queueing.
   const char* concurrency_reason_{""};
   Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.

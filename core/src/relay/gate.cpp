@@ -2,11 +2,11 @@
 // limit and its pauses. A worker gets that number as a Gate::Pass, and reports the outcomes afterwards. gate_state.hpp
 // has the state and explains LockedGate. Methods that the relay itself does not use are in compat/gate_views.cpp.
 //
-// A LockedGate holds the gate's mutex, and works in the flow control's own time, which never goes back. whole() is the
-// flow control of the whole destination. `shared_` is common to all stores that deliver there, and `own_` is this
-// store's. While the destination is probed or its claims ramp up, a pass is "exclusive": other workers get none until
-// it has an outcome, is given back or times out. A "probe interval" is set for a destination that has stayed down for
-// `pause_after`, and admits one event in each interval.
+// A LockedGate holds the gate's mutex, and works in the flow control's own time, which never goes back.
+// whole_destination() is the flow control of the whole destination. `shared_` is common to all stores that deliver
+// there, and `own_` is this store's. While the destination is probed or its claims ramp up, a pass is "exclusive":
+// other workers get none until it has an outcome, is given back or times out. A "probe interval" is set for a
+// destination that has stayed down for `pause_after`, and admits one event in each interval.
 
 #include <algorithm>
 
@@ -38,7 +38,7 @@ bool is_whole_destination_outage(const Outcome& one) { return one.kind == Kind::
 
 // If the store's clock was set back, the offset grows by that step, so that the result goes on from the latest time.
 Timestamp LockedGate::flow_time_from_store_time(Timestamp now) noexcept {
-  if (const Duration behind = shared_.latest.time - (now + settings_.clock_offset);
+  if (const Duration behind = shared_.last_sequenced_time.time - (now + settings_.clock_offset);
       behind > kMaxClockSkewBetweenWorkers)
     gate_.own_->clock_offset = settings_.clock_offset += behind;
   return next_sequenced_time(now + settings_.clock_offset).time;
@@ -47,7 +47,7 @@ Timestamp LockedGate::flow_time_from_store_time(Timestamp now) noexcept {
 std::size_t LockedGate::max_events_per_pass(Timestamp now) const noexcept {
   std::size_t most = shared_.single_event_passes_left > 0 ? 1 : kUnlimited;
   if (gate_.probe_interval() > Duration{0}) most = probe_interval_end(now) ? 0 : 1;
-  return std::min(most, whole().claim_limit(now));
+  return std::min(most, whole_destination().claim_limit(now));
 }
 
 std::optional<Timestamp> LockedGate::probe_interval_end(Timestamp now) const noexcept {
@@ -70,10 +70,10 @@ Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Times
     pass.endpoints_ = shared_.type_filter->limits_for_claim(pass.endpoints_.get(), to_store_time(now));
   pass.retries_ = flow().retry_limits_for_claim(use, now, settings_);
   pass.gate_ = &gate_;
-  pass.number_ = next_sequenced_time(now).number;
+  pass.number_ = next_sequenced_time(now).sequence_number;
   shared_.rate.take(pass.events_);
   if (allowed != kUnlimited) {
-    const bool is_probe = whole().is_unreachable() || gate_.probe_interval() > Duration{0};
+    const bool is_probe = whole_destination().is_unreachable() || gate_.probe_interval() > Duration{0};
     shared_.exclusive_pass_number = pass.number_;
     shared_.exclusive_pass_until = now + (is_probe ? kMaxProbeDuration : kMaxRampStepDuration);
   }
@@ -86,17 +86,18 @@ Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Times
 // the next few passes are for one event each.
 bool LockedGate::isolate(Gate::Pass& pass, Timestamp now) {
   shared_.single_event_passes_left = kSingleEventClaimsAfterCrash;
-  if (pass.events_ == 0 ||
-      (shared_.exclusive_pass_number != pass.number_ && (whole().is_probing() || now < shared_.exclusive_pass_until)))
+  if (pass.events_ == 0 || (shared_.exclusive_pass_number != pass.number_ &&
+                            (whole_destination().is_probing() || now < shared_.exclusive_pass_until)))
     return false;
   shared_.exclusive_pass_number = pass.number_;
   shared_.exclusive_pass_until = now + kMaxProbeDuration;
   return true;
 }
 
-Timestamp LockedGate::next_time(Timestamp now) {
+Timestamp LockedGate::next_admission_time(Timestamp now) {
   if (gate_.is_paused()) return now;
-  if (const Timestamp end = std::max(whole().pause_end(), probe_interval_end(now).value_or(now)); end > now) return end;
+  if (const Timestamp end = std::max(whole_destination().pause_end(), probe_interval_end(now).value_or(now)); end > now)
+    return end;
   const std::size_t allowed = max_events_per_pass(now);
   if (allowed == 0 || (allowed != kUnlimited && now < shared_.exclusive_pass_until))
     return now + kExclusivePassPollInterval;
@@ -104,20 +105,22 @@ Timestamp LockedGate::next_time(Timestamp now) {
 }
 
 // Charges the tried events to the pass, and returns what has changed since the last report. The flow control must have
-// recorded the outcomes already. Each failed probe raises outages(), and so is reported as `down` again.
+// recorded the outcomes already. Each failed probe raises outage_count(), and so is reported as `down` again.
 Gate::Report LockedGate::account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
   Gate::Report report;
   const auto tried = static_cast<std::size_t>(std::count_if(outcomes.begin(), outcomes.end(), is_tried));
   pass.events_ -= std::min(pass.events_, tried);
-  const bool is_down = whole().down_since().has_value();
-  if (std::exchange(shared_.reported_outages, whole().outages()) != whole().outages() && is_down)
+  const bool is_down = whole_destination().down_since().has_value();
+  if (std::exchange(shared_.reported_outages, whole_destination().outage_count()) !=
+          whole_destination().outage_count() &&
+      is_down)
     report.destination = Gate::News::down;
   if (std::exchange(shared_.is_reported_down, is_down) && !is_down) report.destination = Gate::News::back;
   if (report.destination == Gate::News::down || (tried > 0 && shared_.exclusive_pass_number == pass.number_))
     shared_.exclusive_pass_until = {};
   if (tried > 0)
     gate_.own_->was_last_batch_refused =
-        whole().is_probing() && std::any_of(outcomes.begin(), outcomes.end(), is_whole_destination_outage);
+        whole_destination().is_probing() && std::any_of(outcomes.begin(), outcomes.end(), is_whole_destination_outage);
   report.endpoints.answered = tried > 0 && !is_down;
   flow().report_changes(report.endpoints, settings_);
   report.attempts = count_attempts(outcomes, now);
@@ -133,17 +136,17 @@ Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Tim
   bool has_failed = false;
   for (const Outcome& outcome : outcomes) {
     if (is_tried(outcome) && outcome.kind != Kind::delivered) {
-      shared_.state.last_error = outcome.reason;
-      shared_.state.last_error_time = to_store_time(now);
+      shared_.reported_state.last_error = outcome.reason;
+      shared_.reported_state.last_error_time = to_store_time(now);
     }
     if (!is_failed_attempt(outcome) && outcome.kind != Kind::delivered) continue;
-    recent[static_cast<std::size_t>(shared_.attempts++ % recent.size())] = is_failed_attempt(outcome);
+    recent[static_cast<std::size_t>(shared_.attempt_count++ % recent.size())] = is_failed_attempt(outcome);
     has_failed = has_failed || is_failed_attempt(outcome);
   }
-  if (const auto attempts = static_cast<std::size_t>(std::min<std::uint64_t>(shared_.attempts, recent.size())))
-    shared_.state.success_percent = static_cast<unsigned>(100 * (attempts - recent.count()) / attempts);
-  if (std::exchange(shared_.is_reported_failing, whole().is_failing()) != whole().is_failing())
-    return whole().is_failing() ? Gate::Attempts::failing : Gate::Attempts::recovered;
+  if (const auto attempts = static_cast<std::size_t>(std::min<std::uint64_t>(shared_.attempt_count, recent.size())))
+    shared_.reported_state.success_percent = static_cast<unsigned>(100 * (attempts - recent.count()) / attempts);
+  if (std::exchange(shared_.is_reported_failing, whole_destination().is_failing()) != whole_destination().is_failing())
+    return whole_destination().is_failing() ? Gate::Attempts::failing : Gate::Attempts::recovered;
   return has_failed && had_no_failures ? Gate::Attempts::first_failure : Gate::Attempts::as_before;
 }
 
@@ -151,7 +154,7 @@ Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Tim
 // proxy without a receiver behind it answers 500 or 503 to everything. An answer by one endpoint itself does count as a
 // success, even a refusal, because pausing the destination would also hold up its other endpoints.
 void LockedGate::add_to_tally(std::span<const Outcome> outcomes, Timestamp now) {
-  Gate::Tally& tally = shared_.tally;
+  Gate::Tally& tally = shared_.batch_tally;
   bool has_failed_as_whole = false;
   for (const Outcome& outcome : outcomes) {
     if (!is_tried(outcome)) continue;
@@ -163,16 +166,16 @@ void LockedGate::add_to_tally(std::span<const Outcome> outcomes, Timestamp now) 
   }
   if (std::none_of(outcomes.begin(), outcomes.end(), is_tried)) return;
   shared_.last_unsuccessful_try = now;
-  if (whole().down_since() || (has_failed_as_whole && whole().is_failing()))
+  if (whole_destination().down_since() || (has_failed_as_whole && whole_destination().is_failing()))
     tally = {tally.successes, tally.failures + 1, true};
 }
 
-void LockedGate::end_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at) {
-  FlowControl* const flow = shared_.flow.open(unit);
+void LockedGate::end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at) {
+  FlowControl* const flow = shared_.flow.find_or_add(unit);
   if (flow == nullptr) return;
-  if (flow->is_failing()) shared_.state.has_ceased_failing = true;
-  flow->end_run(emptied_at);
-  shared_.is_reported_failing = shared_.is_reported_failing && whole().is_failing();
+  if (flow->is_failing()) shared_.reported_state.has_ceased_failing = true;
+  flow->end_failure_run(emptied_at);
+  shared_.is_reported_failing = shared_.is_reported_failing && whole_destination().is_failing();
 }
 
 void LockedGate::add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const {
@@ -226,10 +229,10 @@ bool Gate::isolate(Pass& pass, Timestamp now) {
 
 void Gate::set_probing(Probing probing) {
   const LockedGate gate(*this);
-  own_->probing = probing;
+  own_->probing_rules = probing;
 }
 
-Probing Gate::probing() const { return LockedGate(*this).settings().probing; }
+Probing Gate::probing() const { return LockedGate(*this).settings().probing_rules; }
 
 void Gate::set_paused(bool paused) { paused_ = paused; }
 
@@ -250,13 +253,14 @@ void Gate::try_now(Timestamp now) {
 Timestamp Gate::next_time(Timestamp now) {
   LockedGate gate(*this);
   const Timestamp own = gate.flow_time_from_store_time(now);
-  const Timestamp next = gate.next_time(own);
+  const Timestamp next = gate.next_admission_time(own);
   return next > own ? gate.to_store_time(next) : now;
 }
 
 std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
   LockedGate gate(*this);
-  const std::optional<Timestamp> probe = gate.flow().next_probe(gate.flow_time_from_store_time(now), gate.settings());
+  const std::optional<Timestamp> probe =
+      gate.flow().next_useful_claim_time(gate.flow_time_from_store_time(now), gate.settings());
   const std::optional<Timestamp> look = shared_->type_filter ? shared_->type_filter->next_check(now) : std::nullopt;
   return probe ? std::min(gate.to_store_time(*probe), look.value_or(Timestamp::max())) : look;
 }
@@ -264,30 +268,32 @@ std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
 bool Gate::may_deliver(Timestamp now) {
   LockedGate gate(*this);
   now = gate.flow_time_from_store_time(now);
-  const bool is_down = gate.whole().down_since() || probe_interval() > Duration{0};
-  return is_paused() ||
-         (!gate.flow().yields_to_other_relays(now, gate.settings()) && (!is_down || gate.next_time(now) <= now));
+  const bool is_down = gate.whole_destination().down_since() || probe_interval() > Duration{0};
+  return is_paused() || (!gate.flow().yields_to_other_relays(now, gate.settings()) &&
+                         (!is_down || gate.next_admission_time(now) <= now));
 }
 
-bool Gate::is_down() const { return LockedGate(*this).whole().down_since() || probe_interval() > Duration{0}; }
+bool Gate::is_down() const {
+  return LockedGate(*this).whole_destination().down_since() || probe_interval() > Duration{0};
+}
 
-bool Gate::is_failing() const { return LockedGate(*this).whole().is_failing(); }
+bool Gate::is_failing() const { return LockedGate(*this).whole_destination().is_failing(); }
 
 Gate::Tally Gate::tally() const {
   const LockedGate gate(*this);
-  return shared_->tally;
+  return shared_->batch_tally;
 }
 
 DestinationState Gate::state() const {
   const LockedGate gate(*this);
-  DestinationState state = shared_->state;
+  DestinationState state = shared_->reported_state;
   gate.flow().describe(state, gate.settings());
   if (shared_->type_filter) shared_->type_filter->describe(state);
   for (PausedEndpoint& one : gate.hanging_deliveries()) {
     state.endpoints.push_back(std::move(one));
     ++state.endpoints_paused;
   }
-  if (const std::optional<Timestamp> held = gate.probe_interval_end(shared_->latest.time))
+  if (const std::optional<Timestamp> held = gate.probe_interval_end(shared_->last_sequenced_time.time))
     state.next_try = std::max(state.next_try, std::optional(gate.to_store_time(*held)));
   return state;
 }

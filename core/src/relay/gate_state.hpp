@@ -17,14 +17,14 @@ namespace waybill {
 struct Gate::Shared {
   static constexpr std::size_t kRecentAttempts = 100;
 
-  Shared(BreakerOptions options, RateLimit limit) : pauses(options), rate(limit) {}
+  Shared(BreakerOptions options, RateLimit limit) : breaker_options(options), rate(limit) {}
 
   std::mutex mutex;
-  const BreakerOptions pauses;
+  const BreakerOptions breaker_options;
   RateLimit rate;
   DestinationFlow flow;
   std::shared_ptr<TypeFilter> type_filter;
-  SequencedTime latest{};  ///< The last result of LockedGate::next_sequenced_time().
+  SequencedTime last_sequenced_time{};  ///< The last result of LockedGate::next_sequenced_time().
 
   /// The number of the pass that has the destination to itself. Only one pass at a time is given out while the
   /// destination is probed or ramps up, or for an event that may crash the relay. Other workers wait for that pass
@@ -35,12 +35,12 @@ struct Gate::Shared {
   /// When a batch last ended without a success, unless one has succeeded since. A probe interval counts from then.
   std::optional<Timestamp> last_unsuccessful_try;
 
-  // What has been reported so far, so that each change is reported once. Of `state`, only the last error, the share of
-  // successes and `has_ceased_failing` are kept here.
-  DestinationState state;
-  std::uint64_t attempts{0};  ///< Outcomes that found the destination unavailable are not counted.
+  // What has been reported so far, so that each change is reported once. Of `reported_state`, only the last error, the
+  // share of successes and `has_ceased_failing` are kept here.
+  DestinationState reported_state;
+  std::uint64_t attempt_count{0};  ///< Outcomes that found the destination unavailable are not counted.
   std::bitset<kRecentAttempts> recent_failures;
-  Tally tally;  ///< The batches that have succeeded or failed, from which OutageWatch learns of outages.
+  Tally batch_tally;  ///< The batches that have succeeded or failed, from which OutageWatch learns of outages.
   std::uint64_t reported_outages{0};
   bool is_reported_down{false};
   bool is_reported_failing{false};
@@ -48,7 +48,7 @@ struct Gate::Shared {
 
 /// What holds for one store's gate alone. The shared mutex guards it.
 struct Gate::Own {
-  Probing probing;
+  Probing probing_rules;
   Duration clock_offset{0};            ///< See FlowSettings.
   bool was_last_batch_refused{false};  ///< Its last batch found the destination unavailable.
   std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries;  ///< See LockedGate::add_hanging_delivery().
@@ -66,11 +66,11 @@ class LockedGate {
       : gate_(gate),
         shared_(*gate.shared_),
         lock_(shared_.mutex),
-        settings_{shared_.pauses, gate.own_->probing, retry, timeout, gate.own_->clock_offset} {}
+        settings_{shared_.breaker_options, gate.own_->probing_rules, retry, timeout, gate.own_->clock_offset} {}
 
   [[nodiscard]] DestinationFlow& flow() const noexcept { return shared_.flow; }
   /// Returns the flow control of the destination as a whole. flow() also has one for each endpoint that is in trouble.
-  [[nodiscard]] FlowControl& whole() const noexcept { return shared_.flow.whole(); }
+  [[nodiscard]] FlowControl& whole_destination() const noexcept { return shared_.flow.whole_destination(); }
   [[nodiscard]] const FlowSettings& settings() const noexcept { return settings_; }
   /// Returns the flow control's time for this time of the store.
   Timestamp flow_time_from_store_time(Timestamp now) noexcept;
@@ -78,18 +78,19 @@ class LockedGate {
   /// Stamps something that happens at `time` of the flow control. Each stamp has a higher number than the last and no
   /// earlier time, so the stamps of all workers are in one order.
   SequencedTime next_sequenced_time(Timestamp time) noexcept {
-    return shared_.latest = {std::max(shared_.latest.time, time), shared_.latest.number + 1};
+    return shared_.last_sequenced_time = {std::max(shared_.last_sequenced_time.time, time),
+                                          shared_.last_sequenced_time.sequence_number + 1};
   }
 
   /// These three work like the methods of Gate with the same names, but take the flow control's time.
   [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
   [[nodiscard]] bool isolate(Gate::Pass& pass, Timestamp now);
-  [[nodiscard]] Timestamp next_time(Timestamp now);
+  [[nodiscard]] Timestamp next_admission_time(Timestamp now);
   /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
   Gate::Report account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
   /// Ends the series of failures ("run") of an endpoint or of the whole destination, although this relay has delivered
   /// nothing there. `emptied_at` is set if the reason is that no failed event is left in the store.
-  void end_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
+  void end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
   /// Lists a delivery that hangs among the gate's endpoints that are down, for as long as `delivery` lives. This is
   /// only for display, and holds back no event.
   void add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const;

@@ -9,7 +9,7 @@
 namespace waybill {
 
 ClockReading StepDetector::read(Timestamp now, std::optional<Duration> steady) noexcept {
-  last_reading_ = Pair{now, steady.value_or(Duration{0})};
+  last_reading_ = WallAndSteadyTime{now, steady.value_or(Duration{0})};
   if (!accepted_reading_) return {now, now};
   return {now, steady ? accepted_reading_->now + (*steady - accepted_reading_->steady)
                       : std::max(accepted_reading_->now, now)};

@@ -4,9 +4,9 @@
 //
 // The entry has one JSON object on each line, and all values are strings. There are two kinds of lines:
 // - An outage has the destination's `key`, such as `subscription:billing`, and the time `since`. It gains `paused` when
-//   it has lasted long enough to pause the destination, `told` when the event about that has been appended, and `ended`
-//   when the destination is back. The line is removed once the end has been announced too, or at the end if the
-//   destination was never paused.
+//   it has lasted long enough to pause the destination, `told` when the event about that has been appended, and
+//   `ended_at` when the destination is back. The line is removed once the end has been announced too, or at the end if
+//   the destination was never paused.
 // - A run of failures has the destination's key after the prefix `failures of `, and a `condition`.
 //
 // The entry and an event are not written in one transaction. So the entry is changed first, and the event and its
@@ -82,7 +82,7 @@ std::string serialize_outages(const StoredOutages& outages) {
     line.text("probe_interval", format_duration(one.probe_interval));
     line.text("error", one.error);
     if (one.is_pause_announced) line.text("told", "pause");
-    put_outage_time(line, "ended", one.ended);
+    put_outage_time(line, "ended", one.ended_at);
     line.text("ended_by", one.ended_by);
     text.append(std::move(line).finish()) += '\n';
   }
@@ -105,7 +105,7 @@ StoredOutages parse_outages(std::string_view text) {
       if (key == "probe_interval") one.probe_interval = parse_duration(value).value_or(kLongestProbeInterval);
       if (key == "error") one.error = value;
       if (key == "told") one.is_pause_announced = true;
-      if (key == "ended") one.ended = parse_time(value);
+      if (key == "ended") one.ended_at = parse_time(value);
       if (key == "ended_by") one.ended_by = value;
       if (key == "condition") one.failures.emplace();
       if (one.failures) read_failure_run_field(key, value, *one.failures);
@@ -138,7 +138,7 @@ NewEvent outage_event(const StoredOutage& outage, bool is_end) {
   put_outage_time(payload, "down_since", outage.since);
   put_outage_time(payload, "paused_at", outage.paused);
   if (is_end) {
-    put_outage_time(payload, "resumed_at", outage.ended);
+    put_outage_time(payload, "resumed_at", outage.ended_at);
     payload.text_or_null("resumed_by", outage.ended_by.empty() ? std::nullopt : std::optional(outage.ended_by));
   }
   const std::string type(is_end ? kResumedEventType : kPausedEventType);
@@ -174,7 +174,7 @@ void mark_as_announced(StoredOutages& noted, const StoredOutages& announced) {
     });
     if (same == noted.end()) continue;
     same->is_pause_announced = true;
-    if (one.ended) noted.erase(same);
+    if (one.ended_at) noted.erase(same);
   }
 }
 
@@ -191,7 +191,7 @@ StoredOutages edit_outages(IEventQueries& store, const std::function<void(Stored
 
 StoredOutage* current_outage(StoredOutages& outages, const std::string& key) {
   for (StoredOutage& one : outages)
-    if (!one.ended && one.key == key) return &one;
+    if (!one.ended_at && one.key == key) return &one;
   return nullptr;
 }
 
@@ -202,7 +202,7 @@ bool end_outage(StoredOutages& outages, const std::string& key, Timestamp now, s
     erase_outage(outages, outage);
     return false;
   }
-  outage->ended = now;
+  outage->ended_at = now;
   outage->ended_by = utf8::for_message(by);
   // While the store takes no event, a destination that comes and goes must not make the note grow for ever.
   constexpr std::ptrdiff_t kMostUnannounced = 100;
@@ -264,9 +264,9 @@ void announce_outages(IEventRepository& store, StoredOutages& outages, const Log
     for (const StoredOutage& one : outages) {
       if (!one.needs_announcement()) continue;
       if (!one.is_pause_announced) append_outage_event(store, outage_event(one, false), log);
-      announced.emplace_back(one).ended.reset();  // Its end is not announced yet.
-      if (one.ended) append_outage_event(store, outage_event(one, true), log);
-      announced.back().ended = one.ended;
+      announced.emplace_back(one).ended_at.reset();  // Its end is not announced yet.
+      if (one.ended_at) append_outage_event(store, outage_event(one, true), log);
+      announced.back().ended_at = one.ended_at;
     }
   } catch (const StorageError&) {
     failure = std::current_exception();
@@ -281,7 +281,7 @@ void announce_outages(IEventRepository& store, StoredOutages& outages, const Log
 std::vector<Outage> paused_destinations(IEventQueries& store) {
   std::vector<Outage> paused;
   for (const StoredOutage& one : kOutagesNote.read(store))
-    if (one.paused && !one.ended) paused.push_back(static_cast<const Outage&>(one));
+    if (one.paused && !one.ended_at) paused.push_back(static_cast<const Outage&>(one));
   return paused;
 }
 

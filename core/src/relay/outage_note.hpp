@@ -23,14 +23,14 @@ using EndpointFailureRuns = std::vector<EndpointFailureRun>;
 
 /// One line of the metadata entry.
 struct StoredOutage : Outage {
-  bool is_pause_announced{false};    ///< The event that announces the pause has been appended.
-  std::optional<Timestamp> ended{};  ///< An ended entry stays only until its event is appended.
-  std::string ended_by{};            ///< The text is empty if a delivery ended the outage.
+  bool is_pause_announced{false};       ///< The event that announces the pause has been appended.
+  std::optional<Timestamp> ended_at{};  ///< An ended entry stays only until its event is appended.
+  std::string ended_by{};               ///< The text is empty if a delivery ended the outage.
   /// If it is set, the entry is no outage but a run of failures. Its key has a prefix, so that relays of earlier
   /// releases take it for that of another destination.
   std::optional<EndpointFailureRun> failures{};
 
-  [[nodiscard]] bool needs_announcement() const noexcept { return paused && (!is_pause_announced || ended); }
+  [[nodiscard]] bool needs_announcement() const noexcept { return paused && (!is_pause_announced || ended_at); }
   bool operator==(const StoredOutage&) const = default;
 };
 

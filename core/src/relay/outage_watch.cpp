@@ -3,9 +3,9 @@
 // directions. So a destination that stays down is paused for all relays, and a restart forgets no "run", which is the
 // series of failures since a destination's last delivery.
 //
-// The relay calls look() often, and is_due() decides from the gates alone whether the store must be asked. If so, one
-// check writes the gates' news to the note, takes over the runs that it finds there, appends the events that announce
-// pauses and resumptions, and finally pauses or resumes the gates as the note says.
+// The relay calls look() often, and is_check_due() decides from the gates alone whether the store must be asked. If so,
+// one check writes the gates' news to the note, takes over the runs that it finds there, appends the events that
+// announce pauses and resumptions, and finally pauses or resumes the gates as the note says.
 //
 // A gate's "tally" counts its successful and failed batches. Runs are shared only for gates with Probing::while_failing
 // (the rule `on-failing=wait`). A gate's time is ahead of the store's by its `clock_offset`, so a run is shifted by
@@ -31,10 +31,10 @@ constexpr std::size_t kMaxStoredFailureRuns = 20;
 /// either those that are already recorded in the store, or those that are not.
 EndpointFailureRuns lasting_failure_runs(const LockedGate& gate, bool were_noted) {
   EndpointFailureRuns runs;
-  gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
+  gate.flow().for_each_flow_control([&](const FailureUnit& unit, const FlowControl& flow) {
     if (flow.is_failure_run_lasting() && flow.is_failure_run_stored() == were_noted &&
         runs.size() < kMaxStoredFailureRuns)
-      runs.push_back({unit, shifted(*flow.run(), -gate.settings().clock_offset)});
+      runs.push_back({unit, shifted_in_time(*flow.failure_run(), -gate.settings().clock_offset)});
   });
   return runs;
 }
@@ -49,11 +49,11 @@ EndpointFailureRuns failure_runs_to_store(const Gate& shared, EndpointFailureRun
   const LockedGate gate(shared);
   std::erase_if(noted, [&](EndpointFailureRun& one) {
     // A run that lies in the future was recorded before the clock was set back.
-    if (is_ahead(one.run.joined, now)) one.run = shifted(one.run, now - one.run.joined);
-    const FlowControl* const own = gate.flow().open(one.unit);
+    if (is_ahead(one.run.joined, now)) one.run = shifted_in_time(one.run, now - one.run.joined);
+    const FlowControl* const own = gate.flow().find_or_add(one.unit);
     const Duration offset = gate.settings().clock_offset;
-    if (own == nullptr || own->is_failure_run_over(shifted(one.run, offset))) return true;
-    if (own->run()) one.run.merge(shifted(*own->run(), -offset));
+    if (own == nullptr || own->is_failure_run_over(shifted_in_time(one.run, offset))) return true;
+    if (own->failure_run()) one.run.merge(shifted_in_time(*own->failure_run(), -offset));
     return false;
   });
   for (EndpointFailureRun& one : lasting_failure_runs(gate, false))
@@ -69,15 +69,15 @@ bool adopt_stored_failure_runs(const Gate& shared, const EndpointFailureRuns& no
   bool has_changed = false;
   for (const EndpointFailureRun& own : lasting_failure_runs(gate, true)) {
     if (std::any_of(noted.begin(), noted.end(), matches_failure_unit(own.unit))) continue;
-    gate.end_run(own.unit, std::nullopt);
+    gate.end_failure_run(own.unit, std::nullopt);
     has_changed = true;
   }
   for (const EndpointFailureRun& one : noted) {
-    const FailureRun run = shifted(one.run, gate.settings().clock_offset);
-    FlowControl* const own = gate.flow().open(one.unit);
+    const FailureRun run = shifted_in_time(one.run, gate.settings().clock_offset);
+    FlowControl* const own = gate.flow().find_or_add(one.unit);
     if (own == nullptr || own->is_failure_run_over(run)) continue;
-    has_changed = has_changed || own->run() != run;
-    own->adopt(run);
+    has_changed = has_changed || own->failure_run() != run;
+    own->merge_stored_failure_run(run);
   }
   return has_changed;
 }
@@ -91,28 +91,30 @@ class OutageWatch::Impl {
  public:
   explicit Impl(LogSink log) : log_(std::move(log)) {}
 
-  void follow(std::vector<Destination> destinations);
-  bool look(IEventRepository& store, Duration stopwatch, bool at_once);
-  [[nodiscard]] std::optional<Duration> next_look() const {
+  void set_destinations(std::vector<Destination> destinations);
+  bool check_outages(IEventRepository& store, Duration stopwatch, bool at_once);
+  [[nodiscard]] std::optional<Duration> next_check_time() const {
     if (needs_check_) return next_check_at_;
     return has_failure_runs_ ? std::optional(next_failure_runs_check_at_) : std::nullopt;
   }
-  void expect_news() noexcept { needs_check_ = true; }
+  void request_check() noexcept { needs_check_ = true; }
 
  private:
   struct WatchedDestination : Destination {
-    Gate::Tally noted{};   ///< The note has been updated up to this tally.
-    Gate::Tally latest{};  ///< The tally that the current check has read.
+    Gate::Tally stored_tally{};   ///< The note has been updated up to this tally.
+    Gate::Tally current_tally{};  ///< The tally that the current check has read.
     bool has_outage{false};
     /// The start of the outage stays here for as long as the store refuses to record it.
     std::optional<Timestamp> unstored_outage_since{};
-    EndpointFailureRuns runs{};  ///< The runs that the store had at the last check.
+    EndpointFailureRuns stored_runs{};  ///< The runs that the store had at the last check.
 
-    [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
-    [[nodiscard]] bool has_failed() const noexcept { return latest.is_failing && latest.failures != noted.failures; }
+    [[nodiscard]] bool has_new_successes() const noexcept { return current_tally.successes != stored_tally.successes; }
+    [[nodiscard]] bool has_new_failures() const noexcept {
+      return current_tally.is_failing && current_tally.failures != stored_tally.failures;
+    }
   };
 
-  [[nodiscard]] bool is_due(Duration stopwatch);
+  [[nodiscard]] bool is_check_due(Duration stopwatch);
   void update_outages(StoredOutages& outages, Timestamp now);
   static void begin_or_pause_outage(WatchedDestination& one, StoredOutages& outages, Timestamp now);
   [[nodiscard]] bool apply_outages_to_gates(Timestamp now);
@@ -133,7 +135,7 @@ class OutageWatch::Impl {
   std::string last_warning_;
 };
 
-void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
+void OutageWatch::Impl::set_destinations(std::vector<Destination> destinations) {
   std::unordered_map<const Gate*, const WatchedDestination*> before;
   for (const WatchedDestination& one : watched_destinations_) before.emplace(one.gate.get(), &one);
   std::vector<WatchedDestination> watched(destinations.size());
@@ -142,10 +144,10 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
     static_cast<Destination&>(one) = std::move(destinations[at]);
     const auto known = before.find(one.gate.get());
     // Whatever a gate saw before it was watched here has been recorded by another watch.
-    one.noted = known != before.end() ? known->second->noted : one.gate->tally();
+    one.stored_tally = known != before.end() ? known->second->stored_tally : one.gate->tally();
     if (known == before.end()) continue;
     one.unstored_outage_since = known->second->unstored_outage_since;
-    one.runs = known->second->runs;
+    one.stored_runs = known->second->stored_runs;
   }
   watched_destinations_ = std::move(watched);
   needs_check_ = true;
@@ -155,24 +157,25 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
 // Reads the gates' tallies, and returns whether to check the store now. The beginning and the end of an outage are
 // written at once, unless the store has just failed. Other news waits for `next_check_at_`, and a run that merely goes
 // on waits for `next_failure_runs_check_at_`.
-bool OutageWatch::Impl::is_due(Duration stopwatch) {
+bool OutageWatch::Impl::is_check_due(Duration stopwatch) {
   bool is_urgent = false;
   has_failure_runs_ = false;
   for (WatchedDestination& one : watched_destinations_) {
-    one.latest = one.gate->tally();
-    needs_check_ = needs_check_ || one.has_delivered() || one.has_failed();
-    if (const LockedGate gate(*one.gate); gate.settings().probing.while_failing) {
-      gate.flow().for_each(
-          [this](const FailureUnit&, const FlowControl& flow) { has_failure_runs_ = has_failure_runs_ || flow.run(); });
+    one.current_tally = one.gate->tally();
+    needs_check_ = needs_check_ || one.has_new_successes() || one.has_new_failures();
+    if (const LockedGate gate(*one.gate); gate.settings().probing_rules.while_failing) {
+      gate.flow().for_each_flow_control([this](const FailureUnit&, const FlowControl& flow) {
+        has_failure_runs_ = has_failure_runs_ || flow.failure_run();
+      });
       // The gate has news if it has a run that is not stored yet and would fit, or if its stored runs have changed.
       const EndpointFailureRuns noted = lasting_failure_runs(gate, true);
       needs_check_ = needs_check_ ||
                      (noted.size() < kMaxStoredFailureRuns && !lasting_failure_runs(gate, false).empty()) ||
-                     !std::is_permutation(noted.begin(), noted.end(), one.runs.begin(), one.runs.end());
+                     !std::is_permutation(noted.begin(), noted.end(), one.stored_runs.begin(), one.stored_runs.end());
     }
     // Each further failure of a destination that answers quickly would cost a check, so only the first is urgent.
-    const bool begins = one.pause_after && one.has_failed() && !one.has_outage;
-    is_urgent = is_urgent || begins || (one.has_outage && one.has_delivered());
+    const bool begins = one.pause_after && one.has_new_failures() && !one.has_outage;
+    is_urgent = is_urgent || begins || (one.has_outage && one.has_new_successes());
   }
   return (is_urgent && !has_store_failed_) || (needs_check_ && stopwatch >= next_check_at_) ||
          (has_failure_runs_ && stopwatch >= next_failure_runs_check_at_);
@@ -199,8 +202,8 @@ void OutageWatch::Impl::begin_or_pause_outage(WatchedDestination& one, StoredOut
 
 void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
   for (WatchedDestination& one : watched_destinations_) {
-    if (one.has_delivered()) (void)end_outage(outages, one.key, now, {});
-    if (one.pause_after && one.has_failed()) begin_or_pause_outage(one, outages, now);
+    if (one.has_new_successes()) (void)end_outage(outages, one.key, now, {});
+    if (one.pause_after && one.has_new_failures()) begin_or_pause_outage(one, outages, now);
     if (one.gate->probing().while_failing)
       set_stored_failure_runs(outages, one.key,
                               failure_runs_to_store(*one.gate, stored_failure_runs(outages, one.key), now));
@@ -222,13 +225,13 @@ bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, 
     {
       LockedGate gate(*one.gate);
       asked_at = gate.flow_time_from_store_time(now);
-      gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
+      gate.flow().for_each_flow_control([&](const FailureUnit& unit, const FlowControl& flow) {
         if (flow.is_probe_overdue(asked_at) && idle.size() < kMostAsked) idle.emplace_back(unit, flow.is_failing());
       });
     }
     for (const auto& [unit, is_failing] : idle)
       if (!one.has_failed_events(store, unit, is_failing)) {
-        LockedGate(*one.gate).end_run(unit, asked_at);
+        LockedGate(*one.gate).end_failure_run(unit, asked_at);
         has_ended = true;
       }
     if (!idle.empty()) next_failed_events_search_at_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
@@ -241,9 +244,9 @@ Duration OutageWatch::Impl::failure_runs_check_interval(Timestamp now) const {
   std::optional<Duration> shortest;
   for (const WatchedDestination& one : watched_destinations_) {
     const LockedGate gate(*one.gate);
-    gate.flow().for_each([&](const FailureUnit&, const FlowControl& flow) {
-      const Duration pause = flow.pause(now + gate.settings().clock_offset, gate.settings());
-      if (flow.run()) shortest = std::min(shortest.value_or(pause), pause);
+    gate.flow().for_each_flow_control([&](const FailureUnit&, const FlowControl& flow) {
+      const Duration pause = flow.next_pause_length(now + gate.settings().clock_offset, gate.settings());
+      if (flow.failure_run()) shortest = std::min(shortest.value_or(pause), pause);
     });
   }
   return std::max<Duration>(shortest.value_or(Duration{0}) / 3, std::chrono::seconds{1});
@@ -284,16 +287,16 @@ void OutageWatch::Impl::warn(const std::exception& error) {
 // Runs one check if it is due, and returns whether there may be new work because a gate has changed or an event was
 // appended. `stopwatch` is the present on a monotonic clock. `at_once` is set for the last check before the relay
 // stops.
-bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
+bool OutageWatch::Impl::check_outages(IEventRepository& store, Duration stopwatch, bool at_once) {
   const auto has_run = [](const WatchedDestination& one) {
     const LockedGate gate(*one.gate);
-    return gate.settings().probing.while_failing && !lasting_failure_runs(gate, false).empty();
+    return gate.settings().probing_rules.while_failing && !lasting_failure_runs(gate, false).empty();
   };
   // That check is forced, by pretending that all timers have run out, only if there is an outage or a run of failures
   // to write about.
   const bool is_last = at_once && (!outages_.empty() ||
                                    std::any_of(watched_destinations_.begin(), watched_destinations_.end(), has_run));
-  if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
+  if (!is_check_due(is_last ? Duration::max() : stopwatch)) return false;
   const auto is_unannounced = [](const StoredOutage& one) { return one.needs_announcement(); };
   std::optional<Timestamp> now;
   bool has_announced = false;
@@ -304,10 +307,10 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     outages_ = edit_outages(store, [&](StoredOutages& outages) { update_outages(outages, *now); });
     has_store_failed_ = false;
     for (WatchedDestination& one : watched_destinations_) {
-      one.noted = one.latest;
+      one.stored_tally = one.current_tally;
       if (!one.gate->probing().while_failing) continue;
-      one.runs = stored_failure_runs(outages_, one.key);
-      has_changed_gates = adopt_stored_failure_runs(*one.gate, one.runs) || has_changed_gates;
+      one.stored_runs = stored_failure_runs(outages_, one.key);
+      has_changed_gates = adopt_stored_failure_runs(*one.gate, one.stored_runs) || has_changed_gates;
     }
     has_announced = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
     announce_outages(store, outages_, log_);
@@ -328,31 +331,31 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
 
 OutageWatch::OutageWatch(std::vector<Destination> destinations, LogSink log)
     : impl_(std::make_unique<Impl>(std::move(log))) {
-  impl_->follow(std::move(destinations));
+  impl_->set_destinations(std::move(destinations));
 }
 
 OutageWatch::~OutageWatch() = default;
 
 void OutageWatch::follow(std::vector<Destination> destinations) {
   const std::lock_guard lock(mutex_);
-  impl_->follow(std::move(destinations));
+  impl_->set_destinations(std::move(destinations));
 }
 
 bool OutageWatch::look(IEventRepository& store, Duration stopwatch) {
   // A worker whose connection hangs must not hold the others up. Their outcomes wait for the next check.
   const std::unique_lock lock(mutex_, std::try_to_lock);
-  if (lock.owns_lock() && should_reread_store_.exchange(false)) impl_->expect_news();
-  return lock.owns_lock() && impl_->look(store, stopwatch, false);
+  if (lock.owns_lock() && should_reread_store_.exchange(false)) impl_->request_check();
+  return lock.owns_lock() && impl_->check_outages(store, stopwatch, false);
 }
 
 void OutageWatch::last_look(IEventRepository& store) {
   const std::unique_lock lock(mutex_, std::try_to_lock);
-  if (lock.owns_lock()) (void)impl_->look(store, Duration::min(), true);
+  if (lock.owns_lock()) (void)impl_->check_outages(store, Duration::min(), true);
 }
 
 std::optional<Duration> OutageWatch::next_look() const {
   const std::lock_guard lock(mutex_);
-  return impl_->next_look();
+  return impl_->next_check_time();
 }
 
 }  // namespace waybill

@@ -59,7 +59,9 @@ std::optional<Duration> delay_of_released_event(const Gate& gate, const Endpoint
   return found != limits->most.end() && found->second == 0 ? std::optional{kShortest} : std::nullopt;
 }
 
-Duration delivery_duration(const EndedEvents::Times& times) { return std::max(Duration{0}, times.ended - times.begun); }
+Duration delivery_duration(const EndedEvents::Times& times) {
+  return std::max(Duration{0}, times.ended_at - times.started_at);
+}
 
 /// Calls the observer once for each group of adjacent events whose deliveries took about equally long.
 void notify_observer(const EndedEvents& ended, Timestamp zero, const PendingSettlements& done) {
@@ -70,7 +72,7 @@ void notify_observer(const EndedEvents& ended, Timestamp zero, const PendingSett
            std::chrono::abs(delivery_duration(ended.times[end]) - took) <= kAlike + took / 10)
       ++end;
     done.observer(std::span(ended.events).subspan(first, end - first),
-                  std::span(ended.outcomes).subspan(first, end - first), zero + ended.times[first].ended, took);
+                  std::span(ended.outcomes).subspan(first, end - first), zero + ended.times[first].ended_at, took);
   }
 }
 
@@ -78,7 +80,7 @@ void notify_observer(const EndedEvents& ended, Timestamp zero, const PendingSett
 
 void PendingSettlements::add(Settlement settlement, std::size_t route, const std::string& event_type) {
   settlements.push_back(std::move(settlement));
-  origins.push_back({route, event_type});
+  event_infos.push_back({route, event_type});
 }
 
 // The due time stays, so that a scheduled or retried event keeps its place in the order.
@@ -104,34 +106,35 @@ bool cancels_dead_event(const RelayOptions& options, const Route* route, std::st
 }
 
 void OutcomeSettler::settle_outcomes(EndedEvents& ended, Timestamp zero, PendingSettlements& done) {
-  const auto by_end = [](const auto& a, const auto& b) { return a.ended < b.ended; };
-  const Timestamp now = zero + std::max_element(ended.times.begin(), ended.times.end(), by_end)->ended;
-  log_report(report(ended, now), now);
+  const auto by_end = [](const auto& a, const auto& b) { return a.ended_at < b.ended_at; };
+  const Timestamp now = zero + std::max_element(ended.times.begin(), ended.times.end(), by_end)->ended_at;
+  log_report(report_to_gate(ended, now), now);
   report_metrics(ended, zero);
   if (done.observer) notify_observer(ended, zero, done);
   const std::size_t first = done.settlements.size();
-  const EndpointLimits* const limits = ended.terms.pass->endpoints().get();
+  const EndpointLimits* const limits = ended.claim_settings.pass->endpoints().get();
   for (std::size_t at = 0; at < ended.events.size(); ++at)
-    add_settlement(
-        {zero + ended.times[at].ended, delivery_duration(ended.times[at]), limits, ended.terms.was_failing_at_claim},
-        ended.events[at], ended.outcomes[at], done);
-  for (const std::size_t at : ended.superseded) done.origins[first + at].is_superseded = true;
+    add_settlement({zero + ended.times[at].ended_at, delivery_duration(ended.times[at]), limits,
+                    ended.claim_settings.was_failing_at_claim},
+                   ended.events[at], ended.outcomes[at], done);
+  for (const std::size_t at : ended.superseded_indexes) done.event_infos[first + at].is_superseded = true;
 }
 
 // A 502 or a timeout can mean that the receiver is down, or that this one event upsets it. If the endpoint is not down
 // by now, the outcome becomes `retry`, and so may cost an attempt. A probe of a destination that was down at the claim
 // is spared, unless the event has failed before while others were delivered.
-Gate::Report OutcomeSettler::report(EndedEvents& ended, Timestamp now) const {
+Gate::Report OutcomeSettler::report_to_gate(EndedEvents& ended, Timestamp now) const {
   LockedGate gate(*route_.gate);
   for (std::size_t at = 0; at < ended.events.size(); ++at) {
     Outcome& outcome = ended.outcomes[at];
     if (!costs_attempt_unless_down(outcome)) continue;
     const FlowControl& flow = gate.flow().flow_control_for(ended.events[at], outcome);
-    if (flow.down_since() || (ended.terms.is_probe && flow.repeated_refusals_of(ended.events[at]) == 0)) continue;
+    if (flow.down_since() || (ended.claim_settings.is_probe && flow.repeated_refusals_of(ended.events[at]) == 0))
+      continue;
     outcome.kind = Outcome::Kind::retry;
     outcome.maybe_all = false;
   }
-  return gate.account_outcomes(*ended.terms.pass, ended.outcomes,
+  return gate.account_outcomes(*ended.claim_settings.pass, ended.outcomes,
                                gate.next_sequenced_time(now + gate.settings().clock_offset).time);
 }
 
@@ -148,7 +151,7 @@ void OutcomeSettler::report_metrics(const EndedEvents& ended, Timestamp zero) co
     const Outcome::Kind kind = ended.outcomes[first].kind;
     const std::string& type = events[first].event_type;
     for (; at < events.size() && ended.outcomes[at].kind == kind && events[at].event_type == type; ++at)
-      if (kind == Outcome::Kind::delivered) ages.push_back(zero + ended.times[at].ended - events[at].create_time);
+      if (kind == Outcome::Kind::delivered) ages.push_back(zero + ended.times[at].ended_at - events[at].create_time);
     if (const char* counter = metric_name_of(kind)) telemetry.count(counter, {route_.name, type}, at - first);
   }
   if (!ages.empty()) telemetry.observe("event_age_at_delivery_seconds", {route_.name}, ages);
@@ -199,7 +202,7 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
       break;
     case Outcome::Kind::retry: {
       ++done.counts.retried;
-      const std::int32_t attempts = attempts_for(attempted, event, outcome);
+      const std::int32_t attempts = attempts_to_charge(attempted, event, outcome);
       if (attempts == 0) return settle_without_attempt(attempted, event, outcome, done);
       settlement.command = Command::fail;
       // The dispatcher may have raised the event's limit of attempts to that of the retry policy, but only in memory.
@@ -226,21 +229,21 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
       log(LogLevel::warning, route_.name + ": " + run + (route_.advice.empty() ? "" : "; " + route_.advice));
   if (is_failure(settlement.command)) {
     settlement.route = route_.name;
-    settlement.took = attempted.took;
+    settlement.took = attempted.duration;
   }
   done.add(std::move(settlement), route_index_, event.event_type);
-  if (dies) done.origins.back().event_no = event.event_no;
+  if (dies) done.event_infos.back().event_no = event.event_no;
 }
 
 // Returns how many attempts the outcome `retry` costs: none, one, or all that are left. It is always one unless the
 // relay has `on-failing=wait`, under which an outage must not make events dead.
-std::int32_t OutcomeSettler::attempts_for(const AttemptContext& attempted, const Event& event,
-                                          const Outcome& outcome) const {
+std::int32_t OutcomeSettler::attempts_to_charge(const AttemptContext& attempted, const Event& event,
+                                                const Outcome& outcome) const {
   if (!dependencies_.options.waits_while_failing) return 1;
   const LockedGate gate(*route_.gate, &route_.retry);
   const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
-  const bool is_failing = flow.is_failing() || gate.whole().is_failing();
-  return flow.attempts_for(event, outcome, attempted.was_failing_at_claim && is_failing, gate.settings());
+  const bool is_failing = flow.is_failing() || gate.whole_destination().is_failing();
+  return flow.attempts_to_charge(event, outcome, attempted.was_failing_at_claim && is_failing, gate.settings());
 }
 
 // Settles the outcomes `unavailable` and `not_attempted`, neither of which costs an attempt. An "ambiguous" failure,
@@ -253,7 +256,7 @@ void OutcomeSettler::settle_unsent_or_refused(const AttemptContext& attempted, c
     return settle_without_attempt(attempted, event, outcome, done);
   }
   done.release(event);
-  if (const auto pause = delay_of_released_event(*route_.gate, attempted.limits, event, outcome))
+  if (const auto pause = delay_of_released_event(*route_.gate, attempted.endpoint_limits, event, outcome))
     done.settlements.back().next_retry_time = attempted.now + *pause;
 }
 
@@ -262,14 +265,14 @@ void OutcomeSettler::settle_unsent_or_refused(const AttemptContext& attempted, c
 // back during an outage and release after the first delivery, without another write to its row.
 void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                                             PendingSettlements& done) {
-  Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
+  Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.duration};
   if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
-  const bool is_held_by_gate = outcome.kind == Outcome::Kind::retry || probing_.in_proportion;
+  const bool is_held_by_gate = outcome.kind == Outcome::Kind::retry || probing_rules_.in_proportion;
   unsigned repeats = 0;
   {
     const LockedGate gate(*route_.gate, &route_.retry);
     const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
-    std::optional<Duration> wait = flow.delay_without_attempt(event, outcome, gate.settings());
+    std::optional<Duration> wait = flow.uncharged_retry_delay(event, outcome, gate.settings());
     repeats = outcome.never_counts ? flow.repeated_refusals_of(event) : 0;
     if (is_held_by_gate && dependencies_.holds_retries && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};
@@ -279,7 +282,7 @@ void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, con
       settlement = {token_of(event), Command::release, {}, {}, false};
       if (is_held_by_gate)
         wait = std::max(wait.value_or(Duration{0}),
-                        flow.pause(attempted.now + gate.settings().clock_offset, gate.settings()));
+                        flow.next_pause_length(attempted.now + gate.settings().clock_offset, gate.settings()));
     }
     settlement.next_retry_time = wait ? attempted.now + *wait : event.next_retry_time;
   }

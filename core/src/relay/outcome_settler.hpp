@@ -10,16 +10,16 @@ namespace waybill {
 /// Collects the settlements that have yet to be recorded in the store.
 struct PendingSettlements {
   /// What metrics and logs need to know about the event of one settlement.
-  struct Origin {
-    std::size_t route;  ///< The index of the event's route, or SIZE_MAX if release() has added it.
+  struct EventInfo {
+    std::size_t route_index;  ///< The index of the event's route, or SIZE_MAX if release() has added it.
     std::string event_type;
     bool is_superseded{false};  ///< Its id and token have gone to another event, so it must not be recorded.
     bool is_too_old{false};     ///< The event is cancelled because of Route::max_age, and does not count as dead.
     std::string event_no{};     ///< It is set only if the settlement makes the event dead, for the log.
   };
   std::vector<Settlement> settlements{};
-  std::vector<Origin> origins{};  ///< There is one for each settlement.
-  StepResult counts{};            ///< Only delivered, retried, rejected and released are set.
+  std::vector<EventInfo> event_infos{};  ///< There is one for each settlement.
+  StepResult counts{};                   ///< Only delivered, retried, rejected and released are set.
   /// If set, it is called with events that took about equally long, their outcomes, when they ended, and that length.
   std::function<void(std::span<const Event>, std::span<const Outcome>, Timestamp, Duration)> observer{};
 
@@ -43,7 +43,7 @@ struct PendingSettlements {
 ///  - `delivered`: the event has succeeded.
 ///  - `rejected`: the event is dead at once.
 ///  - `retry`: the event is due again after its retry delay, or is dead if that was its last attempt. The flow control
-///    says whether the failure costs an attempt (FlowControl::attempts_for()).
+///    says whether the failure costs an attempt (FlowControl::attempts_to_charge()).
 ///  - `unavailable` after a 502 or a timeout: it is treated as `retry`, unless the endpoint is down.
 ///  - any other `unavailable`, such as a 429 or a refused connection, and `not_attempted`: the event goes back to the
 ///    store and loses no attempt.
@@ -65,8 +65,8 @@ class OutcomeSettler {
       : route_(route),
         route_index_(place),
         dependencies_(setting),
-        probing_(probing_rules_for(setting.options, route.retry, setting.holds_retries)) {
-    if (route.transport) route.gate->set_probing(probing_);
+        probing_rules_(probing_rules_for(setting.options, route.retry, setting.holds_retries)) {
+    if (route.transport) route.gate->set_probing(probing_rules_);
   }
 
   /// Reports the outcomes to the gate, and adds one settlement for each event to `done`. `zero` is the store's time
@@ -76,18 +76,18 @@ class OutcomeSettler {
  private:
   struct AttemptContext {
     Timestamp now;
-    Duration took;
-    const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
-    bool was_failing_at_claim;     ///< The destination was known to be failing when the event was claimed.
+    Duration duration;
+    const EndpointLimits* endpoint_limits;  ///< These are the limits of its claim, or nullptr.
+    bool was_failing_at_claim;              ///< The destination was known to be failing when the event was claimed.
   };
 
   /// Adds the settlement for one event to `done`.
   void add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                       PendingSettlements& done);
   /// Passes the outcomes to the gate, and returns what has changed there. It may turn an `unavailable` into `retry`.
-  [[nodiscard]] Gate::Report report(EndedEvents& ended, Timestamp now) const;
-  [[nodiscard]] std::int32_t attempts_for(const AttemptContext& attempted, const Event& event,
-                                          const Outcome& outcome) const;
+  [[nodiscard]] Gate::Report report_to_gate(EndedEvents& ended, Timestamp now) const;
+  [[nodiscard]] std::int32_t attempts_to_charge(const AttemptContext& attempted, const Event& event,
+                                                const Outcome& outcome) const;
   /// Settles an event whose outcome is `unavailable` or `not_attempted`.
   void settle_unsent_or_refused(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                                 PendingSettlements& done);
@@ -101,7 +101,7 @@ class OutcomeSettler {
   const Route& route_;
   std::size_t route_index_;
   Dependencies dependencies_;
-  Probing probing_;
+  Probing probing_rules_;
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.
   ConsecutiveDeadLetters consecutive_dead_;
 };

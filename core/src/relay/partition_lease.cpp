@@ -42,8 +42,8 @@ std::uint64_t adjust_partitions_to_share(std::uint64_t bits, std::uint64_t free,
 /// One relay's line in the entry.
 struct PartitionLease::Holding {
   struct RoutePartitions {
-    std::uint64_t bits{0};
-    bool wanted{true};
+    std::uint64_t partition_bits{0};
+    bool is_wanted{true};
     bool operator==(const RoutePartitions&) const = default;
   };
   Lease lease{};
@@ -56,7 +56,7 @@ struct PartitionLease::Holding {
 
 /// The whole entry, parsed.
 struct PartitionLease::Holdings {
-  explicit Holdings(std::string_view note) : text(note) {
+  explicit Holdings(std::string_view note) : original_text(note) {
     while (!note.empty()) {
       std::string_view line = detail::cut_word(note, '\n');
       const Timestamp since{Duration{consume_number<std::int64_t>(line)}};
@@ -78,8 +78,9 @@ struct PartitionLease::Holdings {
       std::uint64_t all_bits = 0;
       std::string routes;
       for (const Holding::RoutePartitions& route : one.routes) {
-        all_bits |= route.bits;
-        routes += std::string(routes.empty() ? "\t" : " ") + (route.wanted ? "" : "-") + std::to_string(route.bits);
+        all_bits |= route.partition_bits;
+        routes += std::string(routes.empty() ? "\t" : " ") + (route.is_wanted ? "" : "-") +
+                  std::to_string(route.partition_bits);
       }
       const bool are_alike = std::count(one.routes.begin(), one.routes.end(), Holding::RoutePartitions{all_bits}) ==
                              std::ssize(one.routes);
@@ -96,7 +97,7 @@ struct PartitionLease::Holdings {
     unsigned holders = 1;
     unsigned before = 0;
     for (const auto& [other, one] : by_owner) {
-      if (other == owner || !one.for_route(route).wanted) continue;
+      if (other == owner || !one.for_route(route).is_wanted) continue;
       ++holders;
       if (other < owner) ++before;
     }
@@ -108,20 +109,20 @@ struct PartitionLease::Holdings {
   [[nodiscard]] int unwanted_partition_count(const std::string& owner, std::size_t route) const {
     std::uint64_t rest = ~std::uint64_t{0};
     for (const auto& [other, one] : by_owner)
-      if (other != owner) rest &= one.for_route(route).wanted ? 0 : ~one.for_route(route).bits;
+      if (other != owner) rest &= one.for_route(route).is_wanted ? 0 : ~one.for_route(route).partition_bits;
     return std::popcount(rest);
   }
 
   [[nodiscard]] std::uint64_t leased_partition_bits(std::size_t route) const {
     std::uint64_t bits = 0;
-    for (const auto& [owner, one] : by_owner) bits |= one.for_route(route).bits;
+    for (const auto& [owner, one] : by_owner) bits |= one.for_route(route).partition_bits;
     return bits;
   }
 
-  std::string text;
+  std::string original_text;
   std::map<std::string, Holding> by_owner{};
   Timestamp now{};
-  bool changed{false};
+  bool is_modified{false};
 };
 
 std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
@@ -146,7 +147,8 @@ std::vector<PartitionLease::Holder> PartitionLease::holders(IEventQueries& store
   const Holdings holdings((notes::kPartitions + group).read(store));
   std::vector<Holder> all;
   all.reserve(holdings.by_owner.size());
-  for (const auto& [owner, one] : holdings.by_owner) all.push_back({owner, one.lease, {one.for_route(route).bits}});
+  for (const auto& [owner, one] : holdings.by_owner)
+    all.push_back({owner, one.lease, {one.for_route(route).partition_bits}});
   return all;
 }
 
@@ -163,7 +165,7 @@ PartitionLease::PartitionLease(std::string_view group, std::string owner, Durati
 }
 
 // Reads the entry, corrects the leases if the clock was set, drops the expired leases of other relays, and calls
-// `edit`. The entry is written only if Holdings::changed is set then. All of this is repeated if another relay was
+// `edit`. The entry is written only if Holdings::is_modified is set then. All of this is repeated if another relay was
 // faster.
 void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
   notes::kPartitions.with_name(lease_entry_name_).edit(store, [&](std::string& text) {
@@ -176,13 +178,13 @@ void PartitionLease::edit_holdings(IEventRepository& store, const std::function<
     for (auto& [owner, one] : holdings.by_owner) {
       const std::optional<Lease> corrected = one.lease.corrected(clock);
       one.lease = corrected.value_or(one.lease);
-      holdings.changed = holdings.changed || corrected;
+      holdings.is_modified = holdings.is_modified || corrected;
     }
     // The owner's own lease stays: whoever had taken its partitions would have removed it.
     std::erase_if(holdings.by_owner,
                   [&](const auto& one) { return one.first != owner_ && !one.second.lease.holds_at(clock.now); });
     edit(holdings);
-    if (holdings.changed) text = holdings.to_text();
+    if (holdings.is_modified) text = holdings.to_text();
   });
   clock_step_detector_.accept();
 }
@@ -209,7 +211,7 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
       const int due = demand.wanted                      ? holdings.fair_partition_count(owner_, route)
                       : demand.takes_unwanted_partitions ? holdings.unwanted_partition_count(owner_, route)
                                                          : 0;
-      const std::uint64_t had = before.for_route(route).bits;
+      const std::uint64_t had = before.for_route(route).partition_bits;
       held[route] = adjust_partitions_to_share(had, ~holdings.leased_partition_bits(route), due);
       invariant((held[route] & ~had & holdings.leased_partition_bits(route)) == 0,
                 "a relay takes only partitions that are free");
@@ -219,14 +221,14 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
       own.routes.push_back({held[route] | (had & demand.busy.bits), demand.wanted});
       // The last member is Share::gained, the partitions that another relay may have held meanwhile. They include those
       // that the entry has for this relay but that this object never saw, because the answer to a write was lost.
-      shares[route] = {demand.wanted, std::popcount(held[route]) == due, Partitions{own.routes.back().bits},
+      shares[route] = {demand.wanted, std::popcount(held[route]) == due, Partitions{own.routes.back().partition_bits},
                        Partitions{held[route] & ~(had & share_by_route_[route].kept.bits)}};
       differs = differs || own.routes.back() != before.for_route(route);
-      is_needed = is_needed || demand.wanted || own.routes.back().bits != 0;
+      is_needed = is_needed || demand.wanted || own.routes.back().partition_bits != 0;
     }
     // If nothing has changed, the write is saved until a quarter of the lease has passed.
     if (!differs && (!is_needed || before.lease.holds_at(holdings.now + lease_duration_ * 3 / 4 - Duration{1}))) return;
-    holdings.changed = true;
+    holdings.is_modified = true;
     if (is_needed)
       holdings.by_owner[owner_] = std::move(own);
     else
@@ -243,7 +245,7 @@ void PartitionLease::resign(IEventRepository& store) {
     share_by_route_[route] = {};
   }
   edit_holdings(store, [&](Holdings& holdings) {
-    if (holdings.by_owner.erase(owner_) != 0) holdings.changed = true;
+    if (holdings.by_owner.erase(owner_) != 0) holdings.is_modified = true;
   });
 }
 
@@ -251,7 +253,7 @@ PartitionLease::Holders PartitionLease::look(IEventRepository& store) {
   Holders holders;
   edit_holdings(store, [&](Holdings& holdings) {
     const auto own = holdings.by_owner.find(owner_);
-    holders = {holdings.changed ? holdings.to_text() : holdings.text,
+    holders = {holdings.is_modified ? holdings.to_text() : holdings.original_text,
                own != holdings.by_owner.end() && own->second.lease.holds_at(holdings.now),
                holdings.by_owner.size() > holdings.by_owner.count(owner_)};
   });
@@ -261,7 +263,7 @@ PartitionLease::Holders PartitionLease::look(IEventRepository& store) {
 Partitions PartitionLease::own_in(std::string_view note, std::size_t route) const {
   const Holdings holdings(note);
   const auto own = holdings.by_owner.find(owner_);
-  return {own == holdings.by_owner.end() ? 0 : own->second.for_route(route).bits};
+  return {own == holdings.by_owner.end() ? 0 : own->second.for_route(route).partition_bits};
 }
 
 bool PartitionLease::has_others_in(std::string_view note, Timestamp now) const {

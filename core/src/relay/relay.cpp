@@ -81,7 +81,8 @@ class Relay::Impl {
   [[nodiscard]] StepResult step();
   StepResult finish();
   [[nodiscard]] bool is_settled() {
-    return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() && dispatcher.held() == 0;
+    return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() &&
+           dispatcher.held_event_count() == 0;
   }
 
   Dispatcher dispatcher;
@@ -94,14 +95,16 @@ class Relay::Impl {
   }
   /// Returns the store's time, read anew only while the windows hold events. Their deliveries advance a gate's time, so
   /// the gate would then mistake an old reading for a clock that was set back.
-  [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_store_time_; }
+  [[nodiscard]] Timestamp time_for_gates() {
+    return dispatcher.held_event_count() > 0 ? last_known_time() : last_store_time_;
+  }
   void recover_expired_leases(Timestamp now, StepResult& result);
-  void collect();
-  void exchange(StepResult& result);
+  void collect_settlements();
+  void settle_claim_and_dispatch(StepResult& result);
   void queue_for_settlement(PendingSettlements done);
-  void supersede(std::span<const Event> claimed);
+  void mark_superseded(std::span<const Event> claimed);
   void drop_superseded(PendingSettlements& outcomes);
-  void count_fenced(const Settlement& settlement, const PendingSettlements::Origin& origin, StepResult& result);
+  void count_fenced(const Settlement& settlement, const PendingSettlements::EventInfo& origin, StepResult& result);
   [[nodiscard]] std::vector<Event> settle_and_claim(const ClaimRequest& request, StepResult& result);
   void settle(PendingSettlements& outcomes, StepResult& result);
   void retry_locked_settlements(StepResult& result);
@@ -117,7 +120,7 @@ class Relay::Impl {
   PendingSettlements unsettled_;  ///< The outcomes that the next call of the store records.
   /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
   PendingSettlements locked_settlements_;
-  Timestamp locked_last_tried_at_{};
+  Timestamp last_locked_retry_at_{};
   Duration locked_retry_delay_{0};
   StepResult unreported_counts_;  ///< The counts of outcomes that no step has returned yet.
   /// Deliveries have become slow or outlasted kMaxWaitInWindow, so write_deferred() must not wait until the relay is
@@ -158,12 +161,12 @@ StepResult Relay::Impl::step() {
   for (RouteWindow* const window : dispatcher.windows()) {
     has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
     // Outcomes may be collected early in order to share the commit of the claim, but a write-once claim has no commit.
-    if (window->has_due_outcomes(repository_.write_once() == nullptr)) collect();
+    if (window->has_due_outcomes(repository_.write_once() == nullptr)) collect_settlements();
   }
-  if (now < locked_last_tried_at_ || now >= locked_last_tried_at_ + locked_retry_delay_)
+  if (now < last_locked_retry_at_ || now >= last_locked_retry_at_ + locked_retry_delay_)
     retry_locked_settlements(result);
   recover_expired_leases(now, result);
-  exchange(result);
+  settle_claim_and_dispatch(result);
   dispatcher.set_next_due(result, time_for_gates());
   schedule_locked_retry(result);
   undelivered_log_.flush_if_due(now, log_);
@@ -172,16 +175,16 @@ StepResult Relay::Impl::step() {
 }
 
 // Turns the deliveries that have ended into settlements in `unsettled_`. Nothing is written yet.
-void Relay::Impl::collect() {
-  if (dispatcher.held() == 0) return;
+void Relay::Impl::collect_settlements() {
+  if (dispatcher.held_event_count() == 0) return;
   PendingSettlements done;
-  dispatcher.collect(last_known_time(), done);
+  dispatcher.collect_settlements(last_known_time(), done);
   queue_for_settlement(std::move(done));
 }
 
 // Records `unsettled_`, claims as many events as the gates and windows admit, and hands them to the dispatcher. It sets
 // `result.more` if the caller should step again without waiting. A "pass" is a gate's permit for the claim.
-void Relay::Impl::exchange(StepResult& result) {
+void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
   ClaimRequest request = options_.claim;
   request.full_scan = full_scan_requests;
   if (options_.partitions) request.partitions = options_.partitions();
@@ -195,7 +198,7 @@ void Relay::Impl::exchange(StepResult& result) {
     // A write-once store writes its deferred rows when there is nothing to claim, but not when the claim was skipped
     // because the window is full. `looked` says that the store was really asked for events.
     const bool has_written =
-        (result.looked || dispatcher.held() == 0 || has_slow_events_) && repository_.write_deferred();
+        (result.looked || dispatcher.held_event_count() == 0 || has_slow_events_) && repository_.write_deferred();
     result.more = result.more || has_written;
     // A relay with slow work gives up its partitions only when all those rows are written.
     const auto is_slow = [](const Route& route) { return route.transport != nullptr && route.gate->is_slow(); };
@@ -204,54 +207,55 @@ void Relay::Impl::exchange(StepResult& result) {
     return;
   }
   PendingSettlements done;
-  if (dispatcher.take(std::move(claimed), std::move(passes), last_known_time(), done)) options_.on_work();
+  if (dispatcher.accept_claimed_events(std::move(claimed), std::move(passes), last_known_time(), done))
+    options_.on_work();
   queue_for_settlement(std::move(done));
   // With empty windows, the caller steps again because something was claimed. Otherwise it waits for outcomes.
-  if (dispatcher.held() > 0)
+  if (dispatcher.held_event_count() > 0)
     result.more = result.more || has_slow_events_ || !unsettled_.settlements.empty() ||
-                  (is_full && dispatcher.route_window().room().events > 0);
+                  (is_full && dispatcher.route_window().claim_capacity().events > 0);
 }
 
 void Relay::Impl::queue_for_settlement(PendingSettlements done) {
-  add(unreported_counts_, done.counts);
+  add_step_counts(unreported_counts_, done.counts);
   drop_superseded(done);
   if (unsettled_.settlements.empty()) {
     unsettled_ = std::move(done);
   } else {
     std::move(done.settlements.begin(), done.settlements.end(), std::back_inserter(unsettled_.settlements));
-    std::move(done.origins.begin(), done.origins.end(), std::back_inserter(unsettled_.origins));
+    std::move(done.event_infos.begin(), done.event_infos.end(), std::back_inserter(unsettled_.event_infos));
   }
 }
 
 // An application may delete a row that is being delivered and give its id to another event. The claim of that event has
 // the very same token, so the old outcome would finish it undelivered. This drops such outcomes, both those that wait
 // for a locked row and those still to come from the windows. They are counted as fenced.
-void Relay::Impl::supersede(std::span<const Event> claimed) {
+void Relay::Impl::mark_superseded(std::span<const Event> claimed) {
   for (std::size_t at = 0; at < locked_settlements_.settlements.size(); ++at)
-    locked_settlements_.origins[at].is_superseded =
+    locked_settlements_.event_infos[at].is_superseded =
         std::any_of(claimed.begin(), claimed.end(), [&](const Event& event) {
           return event.id == locked_settlements_.settlements[at].token.id &&
                  token_of(event) == locked_settlements_.settlements[at].token;
         });
   drop_superseded(locked_settlements_);
-  for (RouteWindow* const window : dispatcher.windows()) window->window().supersede(claimed);
+  for (RouteWindow* const window : dispatcher.windows()) window->window().mark_superseded(claimed);
 }
 
 void Relay::Impl::drop_superseded(PendingSettlements& outcomes) {
-  for (auto at = std::ssize(outcomes.origins); at-- > 0;) {
-    const auto origin = outcomes.origins.begin() + at;
+  for (auto at = std::ssize(outcomes.event_infos); at-- > 0;) {
+    const auto origin = outcomes.event_infos.begin() + at;
     if (!origin->is_superseded) continue;
     ++unreported_counts_.settled;
     count_fenced(outcomes.settlements.begin()[at], *origin, unreported_counts_);
     outcomes.settlements.erase(outcomes.settlements.begin() + at);
-    outcomes.origins.erase(origin);
+    outcomes.event_infos.erase(origin);
   }
 }
 
-void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettlements::Origin& origin,
+void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettlements::EventInfo& origin,
                                StepResult& result) {
   ++result.fenced;
-  telemetry_.count("events_fenced_total", {dispatcher.name_of(origin.route), origin.event_type}, 1);
+  telemetry_.count("events_fenced_total", {dispatcher.route_name(origin.route_index), origin.event_type}, 1);
   log(LogLevel::warning, "event " + std::to_string(settlement.token.id) + ": the lease was lost before " +
                              std::string(to_string(settlement.command)) + " was recorded; it may be delivered again");
 }
@@ -260,13 +264,13 @@ void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettle
 // keeps a drain from ending.
 StepResult Relay::Impl::finalize_step_result(StepResult result) {
   // The heartbeat would extend the lease of any other event in flight for ever.
-  if (checks_invariants())
-    invariant(
-        in_flight.size() <= dispatcher.held() + unsettled_.settlements.size() + locked_settlements_.settlements.size(),
-        "each event in flight is in a window, or its outcome waits to be recorded");
+  if (are_invariant_checks_enabled())
+    invariant(in_flight.size() <= dispatcher.held_event_count() + unsettled_.settlements.size() +
+                                      locked_settlements_.settlements.size(),
+              "each event in flight is in a window, or its outcome waits to be recorded");
   unreported_counts_.next_due = result.next_due;
-  add(result, std::exchange(unreported_counts_, {}));
-  result.under_way = dispatcher.held();
+  add_step_counts(result, std::exchange(unreported_counts_, {}));
+  result.under_way = dispatcher.held_event_count();
   if (result.under_way > 0) {
     result.limited = true;
     result.at_rest = false;
@@ -282,12 +286,13 @@ StepResult Relay::Impl::finish() {
     window->window().give_back();
     has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
   }
-  collect();
+  collect_settlements();
   settle(unsettled_, result);
   retry_locked_settlements(result);
   undelivered_log_.flush(log_);
   if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
-  if (locked_settlements_.settlements.empty() || dispatcher.held() > 0) return finalize_step_result(std::move(result));
+  if (locked_settlements_.settlements.empty() || dispatcher.held_event_count() > 0)
+    return finalize_step_result(std::move(result));
   for (Settlement& settlement : locked_settlements_.settlements) settlement.skip_locked = false;
   apply_settle_statuses(locked_settlements_, repository_.settle(locked_settlements_.settlements), result);
   return finalize_step_result(std::move(result));
@@ -304,10 +309,10 @@ void Relay::Impl::retry_locked_settlements(StepResult& result) {
   const Timestamp begun = last_store_time_;
   const Duration before = locked_retry_delay_;
   settle(locked_settlements_, result);
-  locked_last_tried_at_ = last_known_time();
+  last_locked_retry_at_ = last_known_time();
   const Duration doubled = std::clamp(2 * before, kFirstLockedRowRetryDelay, kMaxLockedRowRetryDelay);
   // A store may have to wait to find a lock. A longer pause then leaves the time to other events.
-  locked_retry_delay_ = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(locked_last_tried_at_ - begun);
+  locked_retry_delay_ = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(last_locked_retry_at_ - begun);
   if (locked_settlements_.settlements.empty())
     locked_retry_delay_ = Duration{0};
   else if (before < kMaxLockedRowRetryDelay && locked_retry_delay_ >= kMaxLockedRowRetryDelay)
@@ -318,7 +323,7 @@ void Relay::Impl::retry_locked_settlements(StepResult& result) {
 void Relay::Impl::schedule_locked_retry(StepResult& result) const {
   result.locked = locked_settlements_.settlements.size();
   if (result.locked == 0) return;
-  const Timestamp due = locked_last_tried_at_ + locked_retry_delay_;
+  const Timestamp due = last_locked_retry_at_ + locked_retry_delay_;
   result.next_due = std::min(result.next_due.value_or(due), due);
   result.limited = true;
 }
@@ -333,11 +338,11 @@ void Relay::Impl::recover_expired_leases(Timestamp now, StepResult& result) {
   if (leases.size() == options_.recovery_limit) next_lease_recovery_at_ = now;  // there are more
   if (leases.empty()) return;
   // Some of the leases may be ours, and an outcome that is known saves a repetition.
-  collect();
+  collect_settlements();
   settle(unsettled_, result);
   retry_locked_settlements(result);
   PendingSettlements expiries;
-  for (const ExpiredLease& lease : leases) dispatcher.expire(lease, now, expiries);
+  for (const ExpiredLease& lease : leases) dispatcher.settle_expired_lease(lease, now, expiries);
   settle(expiries, result);
 }
 
@@ -356,13 +361,13 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   const std::size_t held = in_flight.size();
   in_flight.add(claimed);
   // If the set has grown by less than the claim, one of the new ids was in flight already.
-  if (in_flight.size() < held + claimed.size()) supersede(claimed);
+  if (in_flight.size() < held + claimed.size()) mark_superseded(claimed);
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
   for (const Event& event : exchanged.claimed.dead) {
     const std::size_t route = first_match(dispatcher.routes(), event.publish_channel, event.topic);
     ++result.dead;
-    telemetry_.count("events_dead_total", {dispatcher.name_of(route), event.event_type}, 1);
-    undelivered_log_.add_dead(dispatcher.name_of(route), event.event_no, event.fail_reason.value_or(""));
+    telemetry_.count("events_dead_total", {dispatcher.route_name(route), event.event_type}, 1);
+    undelivered_log_.add_dead(dispatcher.route_name(route), event.event_no, event.fail_reason.value_or(""));
   }
   result.claimed += claimed.size();
   result.looked = request.limit > 0;
@@ -383,12 +388,12 @@ void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<
   const PendingSettlements outcomes = std::exchange(answered, {});
   for (std::size_t at = 0; at < statuses.size(); ++at) {
     const Settlement& settlement = outcomes.settlements[at];
-    const PendingSettlements::Origin& origin = outcomes.origins[at];
+    const PendingSettlements::EventInfo& origin = outcomes.event_infos[at];
     const bool is_expiry = settlement.command == Command::expire;
     if (statuses[at] == SettleStatus::locked) {
       if (!is_expiry) {
         locked_settlements_.settlements.push_back(settlement);
-        locked_settlements_.origins.push_back(origin);
+        locked_settlements_.event_infos.push_back(origin);
       }
       if (is_first_try && options_.debug)
         options_.debug("event " + std::to_string(settlement.token.id) + ": its row is locked; the outcome is put off");
@@ -397,7 +402,7 @@ void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<
     // An expiry may name an event that this relay still holds, and whose lease the heartbeat has just extended.
     if (!is_expiry) in_flight.remove({&settlement, 1});
     ++result.settled;
-    const Labels labels{dispatcher.name_of(origin.route), origin.event_type};
+    const Labels labels{dispatcher.route_name(origin.route_index), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
       // A fenced expiry only means that the lease was extended, or that another relay has recovered the event first.
       if (!is_expiry) count_fenced(settlement, origin, result);
@@ -409,7 +414,7 @@ void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<
     }
     if (origin.is_too_old) {
       ++result.expired;
-      undelivered_log_.add_expired(labels.route, dispatcher.routes()[origin.route].max_age.value_or(Duration{0}));
+      undelivered_log_.add_expired(labels.route, dispatcher.routes()[origin.route_index].max_age.value_or(Duration{0}));
       telemetry_.count("events_expired_total", labels, 1);
     } else if (is_failure(settlement.command) && !settlement.next_retry_time) {
       ++result.dead;

@@ -59,7 +59,7 @@ void RouteWindow::find_sender() {
       dependencies_.uses_transport_sender && sender_ == &default_sender_ ? route_.transport->window_sender() : nullptr;
   if (own == nullptr) return;
   transport_sender_ = {own, std::max<std::size_t>(own->slots(), 1), 1, own->shared_by(), own->overlaps_claims()};
-  LockedGate(*route_.gate).flow().set_endpoint_fields(transport_sender_.shared_by);
+  LockedGate(*route_.gate).flow().set_endpoint_fields(transport_sender_.endpoint_fields);
   throttle_.set_timeout(std::min(own->timeout(), delivery_budget_of(route_, dependencies_.options.delivery_budget)));
   window_.set_slots(transport_sender_.slots);
   sender_ = &transport_sender_;
@@ -68,22 +68,22 @@ void RouteWindow::find_sender() {
 // Computes the window's limits, sets them in the window and returns them. Large batches cost a store least, but a crash
 // repeats them, and their outcomes are recorded late. So a batch is a second's work, within the sizes of the options.
 // With `overlap` the window holds two batches, so that one can be claimed while the other is delivered.
-WindowLimits RouteWindow::limits(const WindowLoad& load) {
+WindowLimits RouteWindow::update_limits(const WindowLoad& load) {
   const RelayOptions& options = dependencies_.options;
   const std::size_t largest = options.claim.limit;
   const std::size_t smallest = options.smallest_batch != 0 ? std::min(options.smallest_batch, largest) : largest;
   const std::size_t batch = std::clamp(load.events_in_horizon, smallest, largest);
   WindowLimits limits{.slots = sender().slots,
-                      .batch = batch,
-                      .largest_batch = largest,
-                      .most = options.overlap ? 2 * batch : batch,
+                      .claim_size = batch,
+                      .max_claim_size = largest,
+                      .max_held_events = options.overlap ? 2 * batch : batch,
                       .prefetch_horizon = std::min(kPrefetchHorizon, options.delivery_budget / 2),
-                      .record_within = options.record_within,
+                      .max_record_delay = options.record_within,
                       .store_may_have_more = store_may_have_more_};
   {
     const LockedGate gate(*route_.gate);
-    limits.concurrency = gate.whole().concurrency();
-    limits.rate_limited_starts = gate.whole().starts_allowed_within(limits.prefetch_horizon);
+    limits.concurrency = gate.whole_destination().concurrency_limit();
+    limits.rate_limited_starts = gate.whole_destination().starts_allowed_within(limits.prefetch_horizon);
   }
   limits.events_per_delivery = std::min({sender().events_per_slot, batch, limits.concurrency});
   window_.set_limits(limits);
@@ -91,11 +91,11 @@ WindowLimits RouteWindow::limits(const WindowLoad& load) {
 }
 
 // Returns how many events and bytes the next claim may take, as far as the window is concerned.
-RouteWindow::ClaimCapacity RouteWindow::room() {
+RouteWindow::ClaimCapacity RouteWindow::claim_capacity() {
   WindowLoad load = window_.load();
-  const WindowLimits most = limits(load);
+  const WindowLimits most = update_limits(load);
   const std::size_t bytes = dependencies_.options.claim.max_bytes;
-  if (no_claims_until_ && load.held() > 0 && window_.time() < *no_claims_until_) return {};
+  if (no_claims_until_ && load.event_count() > 0 && window_.stopwatch_time() < *no_claims_until_) return {};
   no_claims_until_.reset();
   // Events that were given back after waiting too long are left to other relays, and not claimed in advance again.
   if (late_events_released_at_ >= load.last_start_at) load.events_in_horizon = 0;
@@ -103,7 +103,8 @@ RouteWindow::ClaimCapacity RouteWindow::room() {
   const std::size_t used = load.bytes - std::min(load.bytes_of_overdue_claims, bytes);
   const std::size_t all_bytes = dependencies_.options.overlap ? 2 * bytes : bytes;
   if (used >= all_bytes) return {};
-  return {std::min({events_wanted(load, most), most.most - std::min(most.most, load.held()), most.batch}),
+  return {std::min({events_wanted(load, most),
+                    most.max_held_events - std::min(most.max_held_events, load.event_count()), most.claim_size}),
           std::min(bytes, all_bytes - used)};
 }
 
@@ -112,17 +113,18 @@ RouteWindow::ClaimCapacity RouteWindow::room() {
 // window, so that is done only if this limit applies or an endpoint is in trouble.
 Gate::Pass RouteWindow::admit(std::size_t most, Timestamp now) {
   const WindowLoad load = window_.load();
-  const WindowLimits limit = limits(load);
+  const WindowLimits limit = update_limits(load);
   WindowOccupancy use{limit.slots * limit.events_per_delivery, load.retries, limit.prefetch_horizon};
-  if (const std::size_t half = std::min(limit.slots, limit.most) / 2; half > 1 && sender().shared_by.any())
+  if (const std::size_t half = std::min(limit.slots, limit.max_held_events) / 2;
+      half > 1 && sender().endpoint_fields.any())
     use.slow_endpoint_limit = half;
   EndpointFields fields;
   if (const LockedGate gate(*route_.gate); use.slow_endpoint_limit != 0 || gate.flow().has_unhealthy_endpoints())
-    fields = gate.flow().fields();
+    fields = gate.flow().endpoint_fields();
   if (fields.any())
     window_.for_each_unfinished([&](const Event& event, Duration age) {
       WindowOccupancy::EndpointOccupancy& held = use.endpoints[Endpoint::of(fields, event)];
-      held = {held.events + 1, std::max(held.longest_in_flight, age)};
+      held = {held.event_count + 1, std::max(held.longest_in_flight, age)};
     });
   LockedGate gate(*route_.gate);
   now = gate.flow_time_from_store_time(now);
@@ -132,7 +134,7 @@ Gate::Pass RouteWindow::admit(std::size_t most, Timestamp now) {
 
 void RouteWindow::set_store_may_have_more(bool is_expected) {
   store_may_have_more_ = is_expected;
-  (void)limits(window_.load());
+  (void)update_limits(window_.load());
 }
 
 bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left) {
@@ -140,14 +142,14 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   // A failing destination spares the attempts only of events that were claimed when that was already known. The batch
   // that first shows it to be failing still counts, or a few bad events together would never become dead.
   const bool was_failing_at_claim = options.waits_while_failing && route_.gate->state().failing_since;
-  last_held_events_at_ = window_.time();
+  last_held_events_at_ = window_.stopwatch_time();
   throttle_.set_time_at_stopwatch_zero(LockedGate(*route_.gate).flow_time_from_store_time(now) - last_held_events_at_);
   store_time_at_stopwatch_zero_ = now - last_held_events_at_;
   // An event that is spared in this way does not die, even on its last attempt. So no later event of its aggregate may
   // pass it, even under DeadHead::skip.
   ClaimSettings terms{.ordering = options.claim.ordering,
                       .dead_head = was_failing_at_claim ? DeadHead::block : options.claim.dead_head,
-                      .budget = delivery_budget_of(route_, left),
+                      .budget_per_delivery = delivery_budget_of(route_, left),
                       .start_deadline = last_held_events_at_ + std::min(kMaxWaitInWindow, left),
                       .pass = std::make_shared<Gate::Pass>(std::move(pass)),
                       .ignores_other_claims = options.claim.ordering == Ordering::none && sender().overlaps_claims,
@@ -163,7 +165,8 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
 // if the window is empty, or has only deliveries that hang. Otherwise it starts to empty the window, and returns false.
 bool RouteWindow::make_room_for_crash_suspect() {
   const WindowLoad load = window_.load();
-  if (load.held() == 0 || (load.held() == load.under_way && window_.time() >= load.last_start_at + kMaxWaitInWindow))
+  if (load.event_count() == 0 ||
+      (load.event_count() == load.under_way && window_.stopwatch_time() >= load.last_start_at + kMaxWaitInWindow))
     return true;
   window_.give_back();
   no_claims_until_ = load.last_start_at + kMaxWaitInWindow;
@@ -175,11 +178,11 @@ bool RouteWindow::make_room_for_crash_suspect() {
 bool RouteWindow::check_slow_deliveries() {
   Gate& gate = *route_.gate;
   const WindowLoad before = window_.load();
-  if (before.held() == 0 && !are_deliveries_slow_ && !hanging_delivery_) return false;
+  if (before.event_count() == 0 && !are_deliveries_slow_ && !hanging_delivery_) return false;
   if (before.waiting > 0 && gate.is_paused()) window_.give_back();
   const bool has_slow_events = window_.release_overdue_events();
   const WindowLoad load = window_.load();
-  const Duration now = window_.time();
+  const Duration now = window_.stopwatch_time();
   // Fewer events wait although none has begun, so some were given back.
   if (load.waiting < before.waiting && load.last_start_at == before.last_start_at) late_events_released_at_ = now;
   if (const std::optional<Duration> due = follower_release_time(load); due && now >= *due) {
@@ -187,7 +190,7 @@ bool RouteWindow::check_slow_deliveries() {
     followers_released_for_ = load.last_start_at;
   }
   report_hanging_delivery(load, now);
-  if (load.held() > 0) last_held_events_at_ = now;
+  if (load.event_count() > 0) last_held_events_at_ = now;
   const bool was_slow = are_deliveries_slow_;
   are_deliveries_slow_ = now >= time_when_busy_slots_count_as_slow(load).value_or(Duration::max()) ||
                          (now - last_held_events_at_ < kSlowStateLifetime &&
@@ -229,7 +232,7 @@ std::optional<Duration> RouteWindow::time_when_busy_slots_count_as_slow(const Wi
 // Without ordering, the store would hand out the same followers again at once, so they stay. They are given back only
 // once for each `last_start_at`: events that still count as waiting after that are finished, and can't be given back.
 std::optional<Duration> RouteWindow::follower_release_time(const WindowLoad& load) {
-  if (dependencies_.options.claim.ordering == Ordering::none || !is_filled_by_followers(load, limits(load)))
+  if (dependencies_.options.claim.ordering == Ordering::none || !is_filled_by_followers(load, update_limits(load)))
     return std::nullopt;
   if (followers_released_for_ == load.last_start_at) return std::nullopt;
   return load.last_start_at + kMaxFollowerWait;
@@ -237,9 +240,9 @@ std::optional<Duration> RouteWindow::follower_release_time(const WindowLoad& loa
 
 bool RouteWindow::has_due_outcomes(bool before_claim) {
   const WindowLoad load = window_.load();
-  if (load.ended == 0) return false;
-  return outcome_record_deadline(load, limits(load)) <= window_.time() ||
-         (before_claim && load.unblocks_followers && room().events > 0);
+  if (load.ready_to_record == 0) return false;
+  return outcome_record_deadline(load, update_limits(load)) <= window_.stopwatch_time() ||
+         (before_claim && load.unblocks_followers && claim_capacity().events > 0);
 }
 
 std::optional<Duration> RouteWindow::next_step_time() {
@@ -248,7 +251,7 @@ std::optional<Duration> RouteWindow::next_step_time() {
   for (const auto& due :
        {window_.announce_record_time(), window_.next_overdue_release_time(), follower_release_time(load),
         are_deliveries_slow_ ? std::nullopt : time_when_busy_slots_count_as_slow(load),
-        load.held() > 0 && no_claims_until_ > window_.time() ? no_claims_until_ : std::nullopt})
+        load.event_count() > 0 && no_claims_until_ > window_.stopwatch_time() ? no_claims_until_ : std::nullopt})
     if (due) first = std::min(*due, first.value_or(*due));
   return first;
 }

@@ -35,10 +35,10 @@ class RouteWindow {
   void find_sender();
   [[nodiscard]] Window& window() noexcept { return window_; }
   /// Returns what the next claim may take.
-  [[nodiscard]] ClaimCapacity room();
+  [[nodiscard]] ClaimCapacity claim_capacity();
   /// Returns how many deliveries its events may have under way at once.
   [[nodiscard]] std::size_t slots_needed(const WindowLoad& load) const noexcept {
-    return std::min(load.open(), sender().slots * sender().events_per_slot);
+    return std::min(load.waiting_or_under_way(), sender().slots * sender().events_per_slot);
   }
   /// Asks the gate for up to `most` events.
   [[nodiscard]] Gate::Pass admit(std::size_t most, Timestamp now);
@@ -73,13 +73,13 @@ class RouteWindow {
     ISender* sender{nullptr};
     std::size_t slots{1};
     std::size_t events_per_slot{1};
-    EndpointFields shared_by{};
+    EndpointFields endpoint_fields{};
     bool overlaps_claims{false};
   };
 
   [[nodiscard]] const SenderInfo& sender() const noexcept { return *sender_; }
   /// Computes the window's current limits, sets them in the window and returns them.
-  [[nodiscard]] WindowLimits limits(const WindowLoad& load);
+  [[nodiscard]] WindowLimits update_limits(const WindowLoad& load);
   /// If followers fill the window while slots are idle, returns when they should go back to the store.
   [[nodiscard]] std::optional<Duration> follower_release_time(const WindowLoad& load);
   void report_hanging_delivery(const WindowLoad& load, Duration now);
@@ -100,7 +100,7 @@ class RouteWindow {
   Timestamp store_time_at_stopwatch_zero_{};                ///< The store's time when the stopwatch showed 0.
   std::shared_ptr<const PausedEndpoint> hanging_delivery_;  ///< The delivery that the gate currently shows as hanging.
   /// When waiting events were last given back by check_slow_deliveries(). Until another event is added or begins,
-  /// room() claims none in advance.
+  /// claim_capacity() claims none in advance.
   std::optional<Duration> late_events_released_at_;
   std::optional<Duration> followers_released_for_;  ///< WindowLoad::last_start_at when they were last given back.
   std::optional<Duration> no_claims_until_;  ///< Set by make_room_for_crash_suspect(): nothing is claimed until then.

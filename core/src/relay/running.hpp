@@ -36,7 +36,7 @@ inline constexpr Duration kMaxWaitInWindow = std::chrono::seconds{2};
 }
 
 /// Adds the counts of one step to `sum`.
-inline void add(StepResult& sum, const StepResult& step) {
+inline void add_step_counts(StepResult& sum, const StepResult& step) {
   sum.claimed += step.claimed;
   sum.delivered += step.delivered;
   sum.retried += step.retried;

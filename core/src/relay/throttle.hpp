@@ -23,10 +23,10 @@ class Throttle {
     destination_at_limit,  ///< The whole destination is at its rate or concurrency, so no event may begin.
     give_back,             ///< There is a pause or a Retry-After, so the event must go back to the store.
   };
-  /// What begin() has found out about one delivery. The caller keeps it for end().
+  /// What try_begin() has found out about one delivery. The caller keeps it for end().
   struct Ticket {
-    DeliveryStart tried{};
-    std::size_t load_at_endpoint{1};  ///< The deliveries under way to its endpoint, including this one.
+    DeliveryStart delivery_start{};
+    std::size_t in_flight_at_endpoint{1};  ///< The deliveries under way to its endpoint, including this one.
     std::size_t* endpoint_in_flight_counter{nullptr};  ///< The count that end() must lower, if the route has endpoints.
     std::optional<Duration> retry_after{};  ///< With `give_back`, the delay after which the event is due again.
   };
@@ -40,7 +40,8 @@ class Throttle {
   void set_timeout(Duration timeout) noexcept { timeout_ = timeout; }
   /// Decides whether the event may be sent now. `batch` is the number of events that begin together, or 0 if they begin
   /// one by one. `now` is the time on the window's stopwatch.
-  [[nodiscard]] Decision begin(const Event& event, std::size_t slots, std::size_t batch, Duration now, Ticket& ticket);
+  [[nodiscard]] Decision try_begin(const Event& event, std::size_t slots, std::size_t batch, Duration now,
+                                   Ticket& ticket);
   /// Reports the outcome to the flow control.
   void end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now);
   /// If the rate has made an event wait since the last call, returns the earliest time at which such an event may

@@ -68,9 +68,9 @@ void TypeFilter::record_skip(std::string_view type, Timestamp now) {
   skipped.skipped_in_last_scan =
       now - skipped.last_skipped_at > kMaxGapWithinOneScan ? 1 : skipped.skipped_in_last_scan + 1;
   skipped.claims_since_last_skip = 0;
-  skipped.first = std::min(skipped.first, now);  // The clock may have been set back.
+  skipped.first_skipped_at = std::min(skipped.first_skipped_at, now);  // The clock may have been set back.
   skipped.last_skipped_at = now;
-  if (now - skipped.first < kReportSkippedTypeAfter || std::exchange(skipped.is_reported_waiting, true) ||
+  if (now - skipped.first_skipped_at < kReportSkippedTypeAfter || std::exchange(skipped.is_reported_waiting, true) ||
       !on_unhandled_type_)
     return;
   const PausedEndpoint endpoint = as_paused_endpoint(*found);
@@ -95,7 +95,7 @@ void TypeFilter::describe(DestinationState& state) const {
 
 PausedEndpoint TypeFilter::as_paused_endpoint(const SkippedTypes::value_type& one) {
   const auto& [type, skipped] = one;
-  return {Endpoint{{}, type, {}}.name({.event_type = true}), skipped.first,
+  return {Endpoint{{}, type, {}}.name({.event_type = true}), skipped.first_skipped_at,
           skipped.last_skipped_at + kWaitingTypeCheckInterval,
           std::string{"the service has "} + error_marks::kNoHandlerFor + " the type '" + utf8::for_message(type) +
               "', and none for '*'"};

@@ -42,7 +42,7 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
  private:
   /// A type whose events claims have skipped, with the first and the last time that they did.
   struct SkippedType {
-    Timestamp first;
+    Timestamp first_skipped_at;
     Timestamp last_skipped_at;
     /// The number of its events that were skipped by the last series of closely following claims.
     std::int64_t skipped_in_last_scan{0};

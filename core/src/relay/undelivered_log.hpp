@@ -23,14 +23,14 @@ class UndeliveredLog {
   /// `event_no` is empty if the relay has not read the event, as when its lease has run out.
   void add_dead(std::string_view destination, std::string_view event_no, std::string_view reason) {
     UnloggedSummary& unlogged = unlogged_[std::string(destination)];
-    ++unlogged.dead;
+    ++unlogged.dead_count;
     unlogged.last_event_no = event_no;
     unlogged.last_reason = reason;
   }
 
   void add_expired(std::string_view destination, Duration max_age) {
     UnloggedSummary& unlogged = unlogged_[std::string(destination)];
-    ++unlogged.expired;
+    ++unlogged.expired_count;
     unlogged.max_age = max_age;
   }
 
@@ -43,26 +43,27 @@ class UndeliveredLog {
   /// The sink may be empty.
   void flush(const LogSink& log) {
     for (const auto& [destination, one] : std::exchange(unlogged_, {})) {
-      if (log && one.dead > 0) log(LogLevel::warning, destination + ": " + dead_events_message(one));
-      if (log && one.expired > 0)
-        log(LogLevel::warning, destination + ": " + counted(one.expired, "event") +
+      if (log && one.dead_count > 0) log(LogLevel::warning, destination + ": " + dead_events_message(one));
+      if (log && one.expired_count > 0)
+        log(LogLevel::warning, destination + ": " + counted(one.expired_count, "event") +
                                    " expired undelivered after its max_age of " + format_duration(one.max_age));
     }
   }
 
  private:
   struct UnloggedSummary {
-    std::uint64_t dead{0};
+    std::uint64_t dead_count{0};
     std::string last_event_no{};
     std::string last_reason{};
-    std::uint64_t expired{0};
+    std::uint64_t expired_count{0};
     Duration max_age{0};
   };
 
   [[nodiscard]] static std::string dead_events_message(const UnloggedSummary& one) {
     constexpr std::size_t kLongestReason = 300;
     const std::string event = one.last_event_no.empty() ? "an event" : utf8::for_message(one.last_event_no);
-    return event + (one.dead == 1 ? " is dead: " : " and " + std::to_string(one.dead - 1) + " more are dead: ") +
+    return event +
+           (one.dead_count == 1 ? " is dead: " : " and " + std::to_string(one.dead_count - 1) + " more are dead: ") +
            utf8::for_message(one.last_reason, kLongestReason);
   }
 

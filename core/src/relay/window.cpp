@@ -37,10 +37,10 @@ bool stops_aggregate(const ClaimSettings& terms, const Event& event, const Outco
 
 bool Window::add(std::vector<Event> events, ClaimSettings terms) {
   std::optional<std::vector<Event>> whole = detail::with_long_texts(events);
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
-  insert(claim, claim.with_long_texts ? *claim.with_long_texts : claim.owned_events);
+  insert(claim, claim.events_with_long_texts ? *claim.events_with_long_texts : claim.owned_events);
   load_.last_start_at = now;
   events_added_.notify_one();
   check_invariants();
@@ -54,21 +54,22 @@ void Window::add_borrowed(std::span<const Event> events, ClaimSettings terms) {
 
 void Window::insert(Claim& claim, std::span<const Event> events) {
   claim.entries.resize(events.size());
-  claim.open = events.size();
+  claim.open_event_count = events.size();
   // A salt that differs for each claim gives its aggregates lists of their own, apart from those of other claims.
-  const std::uint64_t salt = claim.terms.ignores_other_claims ? last_entry_number_ * detail::kFnvPrime : 0;
+  const std::uint64_t salt = claim.settings.ignores_other_claims ? last_entry_number_ * detail::kFnvPrime : 0;
   for (std::size_t at = 0; at < events.size(); ++at) {
     const std::uint64_t hash = aggregate_hash(events[at].aggregate_type, events[at].aggregate_id) ^ salt;
     Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
     Entry& entry = claim.entries[at];
     entry.event = &events[at];
-    entry.budget = claim.terms.budget;
+    entry.budget = claim.settings.budget_per_delivery;
     entry.claim = &claim;
     entry.aggregate = &aggregate;
     entry.sequence_number = ++last_entry_number_;
-    entry.before = std::exchange(aggregate.last, &entry);
-    (entry.before != nullptr ? entry.before->next_in_aggregate : aggregate.first) = &entry;
-    if (entry.before == nullptr) set_ready(entry, true);
+    entry.previous_in_aggregate = std::exchange(aggregate.last, &entry);
+    (entry.previous_in_aggregate != nullptr ? entry.previous_in_aggregate->next_in_aggregate : aggregate.first) =
+        &entry;
+    if (entry.previous_in_aggregate == nullptr) set_ready(entry, true);
     claim.bytes += content_bytes(events[at]);
     load_.retries += is_retry(events[at]) ? 1 : 0;
   }
@@ -91,7 +92,7 @@ void Window::set_slots(std::size_t slots) {
 WindowLoad Window::load() {
   const std::lock_guard lock(mutex_);
   WindowLoad load = current_load();
-  for (const Claim& claim : claims_) load.bytes_of_overdue_claims += claim.is_late ? claim.bytes : 0;
+  for (const Claim& claim : claims_) load.bytes_of_overdue_claims += claim.is_past_start_deadline ? claim.bytes : 0;
   return load;
 }
 
@@ -102,7 +103,7 @@ std::optional<Duration> Window::announce_record_time() {
 
 WindowLoad Window::current_load() {
   if (slots_in_use() > 0)
-    delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, time());
+    delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, stopwatch_time());
   WindowLoad load = load_;
   load.ready = ready_entries_.size();
   load.events_in_horizon = delivery_time_average_.events_deliverable_in(limits_.prefetch_horizon, limits_.slots);
@@ -121,24 +122,25 @@ bool Window::is_delivering() const {
 
 void Window::give_back() {
   const std::lock_guard lock(mutex_);
-  for (Claim& claim : claims_) release_waiting_events(claim, time());
+  for (Claim& claim : claims_) release_waiting_events(claim, stopwatch_time());
 }
 
 bool Window::release_overdue_events() {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   bool has_slow_events = false;
   for (Claim& claim : claims_) {
-    if (claim.is_late || now < claim.terms.start_deadline) continue;
-    claim.is_late = true;
+    if (claim.is_past_start_deadline || now < claim.settings.start_deadline) continue;
+    claim.is_past_start_deadline = true;
     // Without order, the store would hand out the followers of a slow event again at once, and they would fill the
     // window for as long as that takes. With a due time, they stand behind the new events.
     for (Entry& entry : claim.entries)
-      if (entry.state == State::waiting && claim.terms.ordering == Ordering::none && entry.aggregate->under_way > 0 &&
-          now - entry.aggregate->first->times.begun >= kSlowAggregateHeadThreshold)
+      if (entry.state == State::waiting && claim.settings.ordering == Ordering::none &&
+          entry.aggregate->in_flight_count > 0 &&
+          now - entry.aggregate->first->times.started_at >= kSlowAggregateHeadThreshold)
         entry.outcome.retry_after = Duration{0};
     release_waiting_events(claim, now);
-    has_slow_events = has_slow_events || claim.open > 0;
+    has_slow_events = has_slow_events || claim.open_event_count > 0;
   }
   return has_slow_events;
 }
@@ -146,11 +148,11 @@ bool Window::release_overdue_events() {
 std::optional<Duration> Window::next_overdue_release_time() const {
   const std::lock_guard lock(mutex_);
   for (const Claim& claim : claims_)
-    if (!claim.is_late && claim.open > 0) return claim.terms.start_deadline;
+    if (!claim.is_past_start_deadline && claim.open_event_count > 0) return claim.settings.start_deadline;
   return std::nullopt;
 }
 
-void Window::supersede(std::span<const Event> claimed) {
+void Window::mark_superseded(std::span<const Event> claimed) {
   const std::lock_guard lock(mutex_);
   for (Claim& claim : claims_)
     for (Entry& entry : claim.entries)
@@ -160,12 +162,12 @@ void Window::supersede(std::span<const Event> claimed) {
 }
 
 void Window::for_each_unfinished(const std::function<void(const Event&, Duration)>& visit) const {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   for (const Claim& claim : claims_)
     for (const Entry& entry : claim.entries)
       if (entry.state < State::ended)
-        visit(*entry.event, entry.state == State::under_way ? now - entry.times.begun : Duration{0});
+        visit(*entry.event, entry.state == State::under_way ? now - entry.times.started_at : Duration{0});
 }
 
 std::vector<EndedEvents> Window::take_ended() {
@@ -175,9 +177,9 @@ std::vector<EndedEvents> Window::take_ended() {
   check_invariants();
   for (auto next = claims_.begin(); next != claims_.end();) {
     const auto claim = next++;
-    if (claim->ended.empty()) continue;
+    if (claim->ended_indexes.empty()) continue;
     all.push_back(take_ended_of_claim(*claim));
-    if (claim->open == 0) finished.splice(finished.end(), claims_, claim);
+    if (claim->open_event_count == 0) finished.splice(finished.end(), claims_, claim);
   }
   load_.unblocks_followers = load_.must_record_now = false;
   announced_record_time_.reset();
@@ -187,13 +189,13 @@ std::vector<EndedEvents> Window::take_ended() {
 // If all of the claim's events have ended together, their vector is moved as a whole. A claim from add_borrowed() owns
 // no events, so only its outcomes and times are returned.
 EndedEvents Window::take_ended_of_claim(Claim& claim) {
-  EndedEvents taken{claim.terms};
-  std::sort(claim.ended.begin(), claim.ended.end());
-  const bool is_whole = claim.ended.size() == claim.entries.size();
-  taken.outcomes.reserve(claim.ended.size());
-  taken.times.reserve(claim.ended.size());
-  if (!is_whole) taken.events.reserve(claim.ended.size());
-  for (const std::size_t at : claim.ended) {
+  EndedEvents taken{claim.settings};
+  std::sort(claim.ended_indexes.begin(), claim.ended_indexes.end());
+  const bool is_whole = claim.ended_indexes.size() == claim.entries.size();
+  taken.outcomes.reserve(claim.ended_indexes.size());
+  taken.times.reserve(claim.ended_indexes.size());
+  if (!is_whole) taken.events.reserve(claim.ended_indexes.size());
+  for (const std::size_t at : claim.ended_indexes) {
     Entry& entry = claim.entries[at];
     const std::size_t bytes = content_bytes(*entry.event);
     claim.bytes -= bytes;
@@ -202,18 +204,18 @@ EndedEvents Window::take_ended_of_claim(Claim& claim) {
     taken.outcomes.push_back(std::move(entry.outcome));
     taken.times.push_back(entry.times);
     if (claim.owned_events.empty()) continue;
-    if (entry.is_superseded) taken.superseded.push_back(taken.outcomes.size() - 1);
+    if (entry.is_superseded) taken.superseded_indexes.push_back(taken.outcomes.size() - 1);
     if (!is_whole) taken.events.push_back(std::move(claim.owned_events[at]));
-    if (claim.with_long_texts) (*claim.with_long_texts)[at] = {};
+    if (claim.events_with_long_texts) (*claim.events_with_long_texts)[at] = {};
   }
   if (is_whole) taken.events = std::move(claim.owned_events);
-  load_.ended -= claim.ended.size();
-  claim.ended.clear();
+  load_.ready_to_record -= claim.ended_indexes.size();
+  claim.ended_indexes.clear();
   return taken;
 }
 
 BegunEvent* Window::begin_next() {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   for (std::size_t at = 0; at < ready_entries_.size();) {
     Entry& entry = *ready_entries_[at];
@@ -227,7 +229,7 @@ BegunEvent* Window::begin_next() {
 }
 
 BegunEvent* Window::begin_follower(BegunEvent& last) {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   Entry* const entry = static_cast<Entry&>(last).next_in_aggregate;
   if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Throttle::Decision::begun)
@@ -237,13 +239,13 @@ BegunEvent* Window::begin_follower(BegunEvent& last) {
 }
 
 void Window::end(BegunEvent& delivery, Outcome outcome) {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   finish(static_cast<Entry&>(delivery), std::move(outcome), now);
 }
 
 void Window::put_back(BegunEvent& delivery) {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   return_to_waiting(static_cast<Entry&>(delivery), now);
 }
@@ -251,7 +253,7 @@ void Window::put_back(BegunEvent& delivery) {
 // Ends all deliveries under way, after the sender has thrown. An `unavailable` outcome applies to all of them. Any
 // other is blamed on the delivery that began last, and the rest count as not attempted.
 void Window::end_all(const Outcome& outcome) {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   std::vector<Entry*> lost;
   for (Claim& claim : claims_)
@@ -261,8 +263,9 @@ void Window::end_all(const Outcome& outcome) {
   if (lost.empty() && !ready_entries_.empty())
     if (Entry& first = *ready_entries_.front(); try_to_begin(first, 1, now) == Throttle::Decision::begun)
       lost.push_back(&first);
-  const auto last = std::max_element(lost.rbegin(), lost.rend(),
-                                     [](const Entry* a, const Entry* b) { return a->times.begun < b->times.begun; });
+  const auto last = std::max_element(lost.rbegin(), lost.rend(), [](const Entry* a, const Entry* b) {
+    return a->times.started_at < b->times.started_at;
+  });
   for (Entry* entry : lost) {
     const bool is_meant = outcome.kind == Outcome::Kind::unavailable || entry == *last;
     finish(*entry, is_meant ? outcome : Outcome::not_attempted(outcome.reason), now);
@@ -274,7 +277,7 @@ void Window::end_all(const Outcome& outcome) {
 Window::SendRoundResult Window::end_send_round() {
   const std::lock_guard lock(mutex_);
   const std::optional<Duration> due = outcome_record_deadline(current_load(), limits_);
-  is_delivering_ = load_.open() > 0;
+  is_delivering_ = load_.waiting_or_under_way() > 0;
   const bool must_wake_worker = due && (!announced_record_time_ || *due < *announced_record_time_);
   if (must_wake_worker) announced_record_time_ = due;
   return {is_delivering_, must_wake_worker || !is_delivering_};
@@ -283,7 +286,7 @@ Window::SendRoundResult Window::end_send_round() {
 // Returns how long the sender may block without missing the time at which the rate lets the next event begin. With
 // nothing under way the sender has nothing to block on, so this sleeps in its place and returns 0.
 Duration Window::await_paced_start(Duration longest) {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   std::unique_lock lock(mutex_);
   const std::optional<Duration> opening = throttle_->take_next_paced_start();
   if (!opening) return longest;
@@ -294,31 +297,32 @@ Duration Window::await_paced_start(Duration longest) {
 }
 
 std::optional<Duration> Window::time_to_paced_start() {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   const std::optional<Duration> opening = throttle_->take_next_paced_start();
   return opening ? std::optional(*opening - now) : std::nullopt;
 }
 
 std::vector<BegunEvent*> Window::begin_batch() {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   std::vector<BegunEvent*> batch;
-  const auto claim = std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open > 0; });
+  const auto claim =
+      std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open_event_count > 0; });
   if (claim == claims_.end()) return batch;
   // All batches of a claim share one time budget. Once a tenth of it is used, the remaining events are given back: a
   // batch with much less than the budget could fail for want of time, and that would cost attempts.
   const Duration used =
       std::max(Duration{0}, now - claim->first_batch_began_at.emplace(claim->first_batch_began_at.value_or(now)));
-  if (used > claim->terms.budget / 10) release_waiting_events(*claim, now);
-  const std::size_t most = std::min(claim->next_batch_limit, claim->open);
+  if (used > claim->settings.budget_per_delivery / 10) release_waiting_events(*claim, now);
+  const std::size_t most = std::min(claim->next_batch_limit, claim->open_event_count);
   batch.reserve(most);
   for (auto entry = claim->entries.begin(); entry != claim->entries.end() && batch.size() < most; ++entry) {
     if (entry->state != State::waiting) continue;
     const Throttle::Decision answer = try_to_begin(*entry, most, now);
     if (answer == Throttle::Decision::give_back) continue;
     if (answer != Throttle::Decision::begun) break;
-    entry->budget = claim->terms.budget - used;
+    entry->budget = claim->settings.budget_per_delivery - used;
     entry->times.is_batched_with_previous = !batch.empty();
     batch.push_back(&*entry);
   }
@@ -328,7 +332,7 @@ std::vector<BegunEvent*> Window::begin_batch() {
 // Ends a batch in three passes. Events that were not attempted wait again, for a next batch of at most `next` events.
 // Then come the successes, and the rest last, so that the flow control sees the batch's failures next to a success.
 void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
-  const Duration now = time();
+  const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   const auto for_each = [&](const auto& is_meant, const auto& end) {
     for (std::size_t at = 0; at < batch.size(); ++at)
@@ -355,13 +359,13 @@ void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> 
 /// Begins the entry, gives it back or leaves it waiting, and returns which. `together` is the size of the batch in
 /// which it would begin, or 0 if it begins by itself.
 Throttle::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
-  const bool is_late = now >= entry.claim->terms.start_deadline;
+  const bool is_late = now >= entry.claim->settings.start_deadline;
   Throttle::Decision answer = Throttle::Decision::give_back;
   if (is_late || is_delivery_paused()) {
     entry.outcome.reason = is_late ? "the batch's time is up" : "the relay stops, or its destination was paused";
   } else {
-    const std::size_t slots = together != 0 ? limits_.largest_batch : limits_.slots;
-    answer = throttle_ != nullptr ? throttle_->begin(*entry.event, slots, together, now, entry.ticket)
+    const std::size_t slots = together != 0 ? limits_.max_claim_size : limits_.slots;
+    answer = throttle_ != nullptr ? throttle_->try_begin(*entry.event, slots, together, now, entry.ticket)
                                   : Throttle::Decision::begun;
     if (answer == Throttle::Decision::give_back) entry.outcome.reason = "the destination takes nothing now";
     if (entry.ticket.retry_after) entry.outcome.retry_after = entry.ticket.retry_after;
@@ -378,7 +382,7 @@ void Window::begin(Entry& entry, Duration now) {
   entry.state = State::under_way;
   entry.times = {now, now, true};
   entry.is_follower = false;
-  ++entry.aggregate->under_way;
+  ++entry.aggregate->in_flight_count;
   --load_.waiting;
   ++load_.under_way;
   load_.last_start_at = now;
@@ -389,15 +393,15 @@ void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Durat
   delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, now);
   if (throttle_ != nullptr) throttle_->end(*entry.event, outcome, entry.ticket, now);
   entry.state = state;
-  entry.times.ended = now;
-  --entry.aggregate->under_way;
+  entry.times.ended_at = now;
+  --entry.aggregate->in_flight_count;
   --load_.under_way;
   ++load_.waiting;  // WindowLoad::waiting includes finished events, until remove() ends them.
 }
 
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
-  if (outcome.is_unreadable && entry.claim->terms.rejects_unreadable) outcome.kind = Outcome::Kind::rejected;
-  leave_slot(entry, outcome, State::finished, now);
+  if (outcome.is_unreadable && entry.claim->settings.rejects_unreadable) outcome.kind = Outcome::Kind::rejected;
+  leave_slot(entry, outcome, State::awaiting_predecessor, now);
   if (!is_untried(outcome)) delivery_time_average_.count_finished_delivery();
   entry.outcome = std::move(outcome);
   advance_aggregate(*entry.aggregate, now);
@@ -414,13 +418,13 @@ void Window::return_to_waiting(Entry& entry, Duration now) {
 void Window::give_back(Entry& entry, Duration now) {
   if (entry.state != State::waiting) return;
   Aggregate& aggregate = *entry.aggregate;
-  if (entry.claim->terms.ordering == Ordering::aggregate) hold_back_followers(entry, now);
+  if (entry.claim->settings.ordering == Ordering::aggregate) hold_back_followers(entry, now);
   remove(entry, now);
   advance_aggregate(aggregate, now);
 }
 
 void Window::release_waiting_events(Claim& claim, Duration now) {
-  if (claim.open == 0) return;
+  if (claim.open_event_count == 0) return;
   for (Entry& entry : claim.entries) give_back(entry, now);
 }
 
@@ -438,18 +442,18 @@ void Window::hold_back_followers(const Entry& entry, Duration now) {
 
 // Ends the finished events at the head of the aggregate, in their order, and makes its next event ready.
 void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
-  while (aggregate.first != nullptr && aggregate.first->state == State::finished) {
+  while (aggregate.first != nullptr && aggregate.first->state == State::awaiting_predecessor) {
     Entry& entry = *aggregate.first;
     // This event was sent before an earlier one failed. To keep the order, it must be sent again after that one.
     if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailureReason);
-    if (stops_aggregate(entry.claim->terms, *entry.event, entry.outcome)) hold_back_followers(entry, now);
-    const bool is_last = entry.next_in_aggregate == nullptr && entry.claim->terms.ordering == Ordering::aggregate;
+    if (stops_aggregate(entry.claim->settings, *entry.event, entry.outcome)) hold_back_followers(entry, now);
+    const bool is_last = entry.next_in_aggregate == nullptr && entry.claim->settings.ordering == Ordering::aggregate;
     load_.unblocks_followers = load_.unblocks_followers || is_last;
     remove(entry, now);
   }
   if (aggregate.first == nullptr)
     aggregates_.erase(std::uint64_t{aggregate.hash});
-  else if (aggregate.under_way == 0)
+  else if (aggregate.in_flight_count == 0)
     set_ready(*aggregate.first, true);
 }
 
@@ -457,16 +461,18 @@ void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
 // the default outcome, `not_attempted`.
 void Window::remove(Entry& entry, Duration now) {
   set_ready(entry, false);
-  (entry.before != nullptr ? entry.before->next_in_aggregate : entry.aggregate->first) = entry.next_in_aggregate;
-  (entry.next_in_aggregate != nullptr ? entry.next_in_aggregate->before : entry.aggregate->last) = entry.before;
+  (entry.previous_in_aggregate != nullptr ? entry.previous_in_aggregate->next_in_aggregate : entry.aggregate->first) =
+      entry.next_in_aggregate;
+  (entry.next_in_aggregate != nullptr ? entry.next_in_aggregate->previous_in_aggregate : entry.aggregate->last) =
+      entry.previous_in_aggregate;
   if (entry.state == State::waiting) entry.times = {now, now, false};
   entry.state = State::ended;
   Claim& claim = *entry.claim;
-  claim.ended.push_back(static_cast<std::size_t>(&entry - claim.entries.data()));
-  --claim.open;
+  claim.ended_indexes.push_back(static_cast<std::size_t>(&entry - claim.entries.data()));
+  --claim.open_event_count;
   load_.retries -= is_retry(*entry.event) ? 1 : 0;
   --load_.waiting;
-  if (load_.ended++ == 0) load_.oldest_outcome_at = now;
+  if (load_.ready_to_record++ == 0) load_.oldest_outcome_at = now;
   const bool is_outage = entry.outcome.kind == Outcome::Kind::unavailable && !entry.outcome.in_doubt;
   load_.must_record_now = load_.must_record_now || is_outage || is_untried(entry.outcome);
 }

@@ -30,7 +30,7 @@ namespace waybill {
 struct ClaimSettings {
   Ordering ordering{Ordering::aggregate};
   DeadHead dead_head{DeadHead::block};
-  Duration budget{0};                        ///< The time limit of each delivery.
+  Duration budget_per_delivery{0};           ///< The time limit of each delivery.
   Duration start_deadline{Duration::max()};  ///< Events that have not begun by then go back to the store.
   std::shared_ptr<Gate::Pass> pass{};        ///< The flow control's permit under which the events were claimed.
   bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
@@ -43,16 +43,16 @@ struct ClaimSettings {
 /// The events of one claim that have ended since the last Window::take_ended(), in the claim's order.
 struct EndedEvents {
   struct Times {
-    Duration begun{0};
-    Duration ended{0};
+    Duration started_at{0};
+    Duration ended_at{0};
     bool has_begun{false};
     bool is_batched_with_previous{false};  ///< It was sent in one batch with the event before it.
   };
-  ClaimSettings terms{};
+  ClaimSettings claim_settings{};
   std::vector<Event> events{};  ///< It is empty if they were only lent to the window.
   std::vector<Outcome> outcomes{};
   std::vector<Times> times{};
-  std::vector<std::size_t> superseded{};  ///< The outcomes at these indexes must not be recorded.
+  std::vector<std::size_t> superseded_indexes{};  ///< The outcomes at these indexes must not be recorded.
 };
 
 /// Decides which claimed events may be sent, and collects their outcomes. Thread-safe: one thread adds events and takes
@@ -75,7 +75,7 @@ class Window final : public IWindow {
   /// The throttle may be nullptr, and must otherwise outlive it.
   Window(std::function<Duration()> stopwatch, Throttle* throttle)
       : stopwatch_(std::move(stopwatch)), throttle_(throttle) {}
-  [[nodiscard]] Duration time() const { return stopwatch_(); }
+  [[nodiscard]] Duration stopwatch_time() const { return stopwatch_(); }
 
   // For the side that uses the store.
 
@@ -98,8 +98,8 @@ class Window final : public IWindow {
   /// Returns when release_overdue_events() has something to do.
   [[nodiscard]] std::optional<Duration> next_overdue_release_time() const;
   /// Marks events in the window that have the same id and token as a newly claimed one, so that their outcomes are
-  /// dropped. Relay::Impl::supersede() says how that can happen.
-  void supersede(std::span<const Event> claimed);
+  /// dropped. Relay::Impl::mark_superseded() says how that can happen.
+  void mark_superseded(std::span<const Event> claimed);
   /// Calls `visit` for each event that has not ended, with the time for which it has been under way.
   void for_each_unfinished(const std::function<void(const Event&, Duration)>& visit) const;
   [[nodiscard]] std::vector<EndedEvents> take_ended();
@@ -139,7 +139,7 @@ class Window final : public IWindow {
  private:
   /// An event is `finished` when it has an outcome but an earlier event of its aggregate has none yet. It is `ended`
   /// when take_ended() may return it, and `taken` afterwards.
-  enum class State : std::uint8_t { waiting, under_way, finished, ended, taken };
+  enum class State : std::uint8_t { waiting, under_way, awaiting_predecessor, ended, taken };
   struct Entry;
   struct Claim;
   /// A doubly linked list of one aggregate's events that have not ended, in their order.
@@ -147,34 +147,34 @@ class Window final : public IWindow {
     std::uint64_t hash{0};  ///< A collision is harmless: the two aggregates merely wait for each other.
     Entry* first{nullptr};
     Entry* last{nullptr};
-    std::size_t under_way{0};
+    std::size_t in_flight_count{0};
   };
   struct Entry : BegunEvent {
     Claim* claim{nullptr};
     Aggregate* aggregate{nullptr};
-    Entry* before{nullptr};
+    Entry* previous_in_aggregate{nullptr};
     Entry* next_in_aggregate{nullptr};
     std::uint64_t sequence_number{0};
     State state{State::waiting};
     bool is_ready{false};           ///< It is in `ready_entries_`.
     bool is_behind_failure{false};  ///< An earlier event of its aggregate was not delivered.
     bool is_follower{false};        ///< It began while the one before it was under way, by begin_follower().
-    bool is_superseded{false};      ///< See supersede().
+    bool is_superseded{false};      ///< See mark_superseded().
     Throttle::Ticket ticket{};
     EndedEvents::Times times{};
     Outcome outcome{};
   };
   struct Claim {
-    ClaimSettings terms;
+    ClaimSettings settings;
     std::vector<Event> owned_events{};
     /// Set if any event carries texts in its headers that were too long for their columns. These copies have the whole
     /// texts and go to the sender, while take_ended() returns the originals.
-    std::optional<std::vector<Event>> with_long_texts{};
+    std::optional<std::vector<Event>> events_with_long_texts{};
     std::vector<Entry> entries{};
-    std::vector<std::size_t> ended{};  ///< The indexes of the entries that wait for take_ended().
-    std::size_t open{0};               ///< The number of its events that have not ended.
+    std::vector<std::size_t> ended_indexes{};  ///< The indexes of the entries that wait for take_ended().
+    std::size_t open_event_count{0};           ///< The number of its events that have not ended.
     std::size_t bytes{0};
-    bool is_late{false};                       ///< release_overdue_events() has found it past its `start_deadline`.
+    bool is_past_start_deadline{false};        ///< release_overdue_events() has found it past its `start_deadline`.
     std::size_t next_batch_limit{kUnlimited};  ///< See end_batch().
     /// When its first batch began. All its batches share one time budget.
     std::optional<Duration> first_batch_began_at{};

@@ -11,23 +11,26 @@
 namespace waybill {
 
 void Window::check_invariants() const {
-  if (!checks_invariants()) return;
+  if (!are_invariant_checks_enabled()) return;
   WindowLoad counted;
   for (const Claim& claim : claims_) {
     const WindowLoad before = counted;
     for (const Entry& entry : claim.entries) {
-      counted.waiting += entry.state == State::waiting || entry.state == State::finished ? 1 : 0;
+      counted.waiting += entry.state == State::waiting || entry.state == State::awaiting_predecessor ? 1 : 0;
       counted.under_way += entry.state == State::under_way ? 1 : 0;
-      counted.ended += entry.state == State::ended ? 1 : 0;
+      counted.ready_to_record += entry.state == State::ended ? 1 : 0;
       counted.retries += entry.state < State::ended && is_retry(*entry.event) ? 1 : 0;
       counted.ready += entry.is_ready ? 1 : 0;
       invariant(!entry.is_ready || entry.state == State::waiting, "only an event that waits is ready");
     }
-    invariant(claim.open == counted.open() - before.open(), "a claim counts its open events");
-    invariant(claim.ended.size() == counted.ended - before.ended, "a claim lists its ended events");
+    invariant(claim.open_event_count == counted.waiting_or_under_way() - before.waiting_or_under_way(),
+              "a claim counts its open events");
+    invariant(claim.ended_indexes.size() == counted.ready_to_record - before.ready_to_record,
+              "a claim lists its ended events");
     counted.bytes += claim.bytes;
   }
-  invariant(load_.waiting == counted.waiting && load_.under_way == counted.under_way && load_.ended == counted.ended,
+  invariant(load_.waiting == counted.waiting && load_.under_way == counted.under_way &&
+                load_.ready_to_record == counted.ready_to_record,
             "a window counts its events by their states");
   invariant(load_.retries == counted.retries, "a window counts its retries");
   invariant(load_.bytes == counted.bytes, "a window's bytes are those of its claims");
@@ -37,7 +40,7 @@ void Window::check_invariants() const {
             "ready events are queued in the order of their claims");
   std::size_t linked = 0;
   for (const auto& [hash, aggregate] : aggregates_) linked += check_and_count_entries(aggregate);
-  invariant(linked == counted.open(), "each open event is in the list of its aggregate");
+  invariant(linked == counted.waiting_or_under_way(), "each open event is in the list of its aggregate");
 }
 
 std::size_t Window::check_and_count_entries(const Aggregate& aggregate) {
@@ -46,14 +49,15 @@ std::size_t Window::check_and_count_entries(const Aggregate& aggregate) {
   const Entry* before = nullptr;
   for (const Entry* entry = aggregate.first; entry != nullptr;
        before = entry, entry = entry->next_in_aggregate, ++count) {
-    invariant(entry->before == before && (before == nullptr || before->sequence_number < entry->sequence_number),
+    invariant(entry->previous_in_aggregate == before &&
+                  (before == nullptr || before->sequence_number < entry->sequence_number),
               "an aggregate's events are linked in their order");
     invariant(entry->state < State::ended, "an event that has ended has left its aggregate");
     invariant(!entry->is_ready || before == nullptr, "only the first event of an aggregate is ready");
     under_way += entry->state == State::under_way ? 1 : 0;
   }
   invariant(before != nullptr && before == aggregate.last, "an aggregate has events, and knows its last one");
-  invariant(under_way == aggregate.under_way, "an aggregate counts its events under way");
+  invariant(under_way == aggregate.in_flight_count, "an aggregate counts its events under way");
   invariant(under_way > 0 || (aggregate.first != nullptr && aggregate.first->is_ready),
             "an aggregate with nothing under way has an event that is ready");
   return count;

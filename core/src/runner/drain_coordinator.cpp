@@ -21,12 +21,12 @@ void DrainCoordinator::note_progress() {
 DrainCoordinator::NextAction DrainCoordinator::wait_for_other_workers(std::size_t worker, std::uint64_t seen) {
   std::unique_lock lock(mutex_);
   Worker& own = workers_[worker];
-  own.idle_at_progress = seen;
+  own.progress_when_idle = seen;
   changed_.notify_all();
   const auto all_are = [this](const auto& is_so) { return std::all_of(workers_.begin(), workers_.end(), is_so); };
-  const auto is_idle = [](const Worker& one) { return one.has_ended || one.idle_at_progress; };
+  const auto is_idle = [](const Worker& one) { return one.has_ended || one.progress_when_idle; };
   const auto is_up_to_date = [this](const Worker& one) {
-    return one.has_ended || one.idle_at_progress == progress_count_;
+    return one.has_ended || one.progress_when_idle == progress_count_;
   };
   const auto round_ended = [&] { return stop_deadline_.is_stopping() || all_are(is_up_to_date); };
   do {
@@ -37,7 +37,7 @@ DrainCoordinator::NextAction DrainCoordinator::wait_for_other_workers(std::size_
     full_scan_round_ = ++progress_count_;  // Now no worker is up to date, so a new round begins.
     changed_.notify_all();
   }
-  own.idle_at_progress.reset();
+  own.progress_when_idle.reset();
   return std::exchange(own.last_full_scan_round, full_scan_round_) != full_scan_round_ ? NextAction::scan_fully
                                                                                        : NextAction::claim;
 }

@@ -37,7 +37,7 @@ class DrainCoordinator {
  private:
   struct Worker {
     std::optional<std::uint64_t>
-        idle_at_progress;                   ///< Set while the worker waits: the progress at which it found nothing.
+        progress_when_idle;                 ///< Set while the worker waits: the progress at which it found nothing.
     std::uint64_t last_full_scan_round{0};  ///< The last round of full scans in which it took part.
     bool has_ended{false};
   };

@@ -63,7 +63,7 @@ bool Heartbeat::run_heartbeats_from(SteadyTime next_beat, IEventRepository& stor
       may_hold_leases_ = !in_flight().empty();
       next_beat = may_hold_leases_ ? now + interval : kNever;
       lock.unlock();
-      if (!extend(store)) next_beat = std::min<SteadyTime>(next_beat, now + kMaxLockedRowRetryDelay);
+      if (!extend_leases(store)) next_beat = std::min<SteadyTime>(next_beat, now + kMaxLockedRowRetryDelay);
       lock.lock();
     } else if (now >= next_renewal) {
       lock.unlock();
@@ -91,7 +91,7 @@ std::vector<Token> Heartbeat::in_flight() const {
 
 // Extends the leases of all events in flight. Returns false if a row was locked, so that the next beat must come soon.
 // A batch that is claimed and finished between two beats needs no extension, and gets none.
-bool Heartbeat::extend(IEventRepository& store) {
+bool Heartbeat::extend_leases(IEventRepository& store) {
   const std::vector<Token> tokens = in_flight();
   if (tokens.empty()) return true;
   try {
@@ -105,7 +105,7 @@ bool Heartbeat::extend(IEventRepository& store) {
   }
 }
 
-void Heartbeat::release(IEventRepository& store) {
+void Heartbeat::release_in_flight(IEventRepository& store) {
   std::vector<Settlement> releases;
   for (const Token& token : in_flight()) releases.push_back({token, Command::release, std::nullopt, {}, false});
   for (Settlement& one : releases) one.skip_locked = true;

@@ -46,14 +46,14 @@ class Heartbeat {
   /// Waits without extending any lease. Returns whether all workers have ended in that time.
   [[nodiscard]] bool await_workers(Duration longest);
   /// Gives the events under way back to the store, and logs that.
-  void release(IEventRepository& store);
+  void release_in_flight(IEventRepository& store);
 
  private:
   [[nodiscard]] bool run_heartbeats_from(SteadyTime next_beat, IEventRepository& store, const StopDeadline& stop,
                                          std::vector<Renewal> renewals);
   [[nodiscard]] std::vector<Token> in_flight() const;
   /// Returns false if a row was locked, so that its lease is still to be extended.
-  [[nodiscard]] bool extend(IEventRepository& store);
+  [[nodiscard]] bool extend_leases(IEventRepository& store);
 
   const RelayWorkers& workers_;
   Duration lease_length_;

@@ -71,7 +71,7 @@ bool IdleWorkers::has_missed_wake_all(const RelayWorker& worker) const {
 // the command that resumes its routes.
 Duration IdleWorkers::max_idle_wait(RelayWorker& worker, const StepResult& step) const {
   worker.wakes_on_commits = step.looked;
-  worker.at_rest = step.at_rest || (options_.trust_wakeups && !step.looked);
+  worker.may_poll_slowly = step.at_rest || (options_.trust_wakeups && !step.looked);
   const bool can_be_woken = step.looked || step.next_due || are_all_routes_paused(worker.routes());
   Duration longest = can_be_woken && watcher_polls_for_all() ? kMaxWorkerSleep : poll_interval(worker);
   const IdlePace idle = pace();
@@ -86,7 +86,7 @@ Duration IdleWorkers::max_idle_wait(RelayWorker& worker, const StepResult& step)
 Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
   // At rest, no lease can expire. A poll can then only find that the store's file was replaced, or that a route may
   // deliver again, so polls can be rarer.
-  if (worker.at_rest) {
+  if (worker.may_poll_slowly) {
     const bool is_any_held =
         std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return !one->wakes_on_commits; });
     return std::min(options_.poll * (is_any_held ? kPausedPollIntervalFactor : kIdlePollIntervalFactor),
@@ -177,7 +177,7 @@ bool IdleWorkers::watch_store_at_idle_pace(RelayWorker& worker, SteadyTime until
       std::max(Duration{0}, commands_checked_at_.load() + command_interval - steady_time());
   maintenance.doze(std::min({pace().look(), time_until(until), options_.steer ? command_check_in : kMaxWorkerSleep}));
   if (stop_deadline_.is_stopping()) return false;
-  if (worker.has_news()) return true;
+  if (worker.poll_for_work()) return true;
   if (steady_time() >= commands_checked_at_.load() + command_interval) apply_commands(worker);
   worker.status.note_step();
   return false;

@@ -13,8 +13,8 @@ namespace waybill {
 /// Lets the workers of a Runner wait while they have nothing to do, and wakes them when they may have work.
 ///
 /// If each idle worker polled the store, an idle relay with many routes would be a constant load on it. So only one
-/// worker, the watcher, waits on the store, and the others sleep until it wakes them. WakeUps has the rules for that.
-/// After a time without activity, the watcher also asks less often (see IdlePace).
+/// worker, the watcher, waits on the store, and the others sleep until it wakes them. WakeUpTracker has the rules for
+/// that. After a time without activity, the watcher also asks less often (see IdlePace).
 ///
 /// Thread-safe. A method that takes a worker must be called on that worker's thread, unless it says otherwise.
 class IdleWorkers {
@@ -58,7 +58,7 @@ class IdleWorkers {
   void note_error() noexcept { last_activity_at_ = steady_time(); }
 
  private:
-  using WaitingWorker = WakeUps::WaitingWorker;
+  using WaitingWorker = WakeUpTracker::WaitingWorker;
 
   /// Returns whether the watcher polls for all workers, so that the others need no timer.
   [[nodiscard]] bool watcher_polls_for_all() const noexcept { return options_.trust_wakeups && workers_.size() > 1; }
@@ -78,7 +78,7 @@ class IdleWorkers {
   ITelemetry& telemetry_;
   mutable std::mutex mutex_;  ///< It guards `wake_ups_`, and RelayWorker::has_outcomes_to_record.
   std::condition_variable changed_;
-  WakeUps wake_ups_;
+  WakeUpTracker wake_ups_;
   std::atomic<Duration> clock_offset_{};  ///< The store's clock minus the steady clock, at the last poll.
   std::atomic<Duration> idle_poll_interval_{};
   std::atomic<Duration> last_activity_at_{};     ///< The steady time of the last activity.

@@ -170,7 +170,7 @@ void Runner::end_stuck_deliveries() {
   if (heartbeat_.await_workers(kSettleTimeAfterInterrupt)) {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
   } else if (options_.on_stuck) {
-    heartbeat_.release(*store_);
+    heartbeat_.release_in_flight(*store_);
   } else {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; its events stay leased until it does");
     overrun_heartbeat_thread_ =
@@ -223,7 +223,7 @@ void Runner::run_worker_loop(RelayWorker& worker) {
   }
   finish(worker);
   worker.end_deliveries();
-  if (const std::string failure = stop_deadline_.is_stopping() ? "" : lost.failure(*worker.repository);
+  if (const std::string failure = stop_deadline_.is_stopping() ? "" : lost.drain_error(*worker.repository);
       !failure.empty()) {
     const std::lock_guard lock(mutex_);
     if (summary_.store_error.empty()) summary_.store_error = failure;
@@ -244,7 +244,7 @@ bool Runner::step(RelayWorker& worker) {
   const SteadyTime begun = Clock::now();
   const StepResult result = worker.step();
   const auto took = std::chrono::duration_cast<Duration>(Clock::now() - begun);
-  count(result);
+  add_to_summary(result);
   if (result.claimed > 0 || result.settled > 0) idle_workers_.note_activity();
   worker.status.note_step();
 
@@ -304,7 +304,7 @@ void Runner::finish(RelayWorker& worker) {
     if (worker.is_delivering()) give_up = Clock::now() + options_.shutdown_deadline;
     try {
       const StepResult result = worker.finish();
-      count(result);
+      add_to_summary(result);
       if (result.under_way == 0) return;
       idle_workers_.await_outcomes(worker, worker.step_due_in().value_or(kMaxLockedRowRetryDelay));
       continue;
@@ -320,10 +320,10 @@ void Runner::finish(RelayWorker& worker) {
   }
 }
 
-void Runner::count(const StepResult& result) {
+void Runner::add_to_summary(const StepResult& result) {
   if (result.claimed > 0 || result.settled > 0) drain_coordinator_.note_progress();
   const std::lock_guard lock(mutex_);
-  add(summary_.total, result);
+  add_step_counts(summary_.total, result);
   if (summary_.finished.empty()) summary_.finished = result.finished;
 }
 

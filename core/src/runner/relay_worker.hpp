@@ -79,7 +79,7 @@ class RelayWorker {
   /// Blocks for up to `longest`, and returns whether the store may have work.
   [[nodiscard]] virtual bool wait_for_work(Duration longest) = 0;
   /// Asks the store once whether it may have work. It is called after IStoreMaintenance::doze().
-  [[nodiscard]] virtual bool has_news() = 0;
+  [[nodiscard]] virtual bool poll_for_work() = 0;
   /// Returns false if the two methods above always return true, because only a step can find out. Their result then
   /// does not count as activity.
   [[nodiscard]] virtual bool detects_commits() const noexcept = 0;
@@ -106,7 +106,7 @@ class RelayWorker {
   /// wait would return at once, again and again.
   std::atomic<bool> wakes_on_commits{false};
   std::atomic<bool> awaits_operator{false};  ///< `waybill resume` or `waybill try` may give it work.
-  bool at_rest{false};                       ///< No expiring lease can bring it work, so it may poll less often.
+  bool may_poll_slowly{false};               ///< No expiring lease can bring it work, so it may poll less often.
   std::uint64_t wake_alls_seen{0};           ///< WakeUps::wake_all_count() when its last step began.
   bool has_outcomes_to_record{false};        ///< Its window needs a step sooner. IdleWorkers' mutex guards this.
   std::thread thread;

@@ -94,7 +94,7 @@ class Runner {
   /// Waits for the worker's deliveries and records their outcomes. It retries a temporary error of the store for as
   /// long as the shutdown deadline.
   void finish(RelayWorker& worker);
-  void count(const StepResult& result);
+  void add_to_summary(const StepResult& result);
   /// Sleeps, but not beyond stop().
   void pause(Duration length) const { (void)stop_flag_.sleep(length); }
 

@@ -46,7 +46,7 @@ RunnerRegistration::RunnerRegistration(IEventRepository& store, const RunnerOpti
 RunnerRegistration::~RunnerRegistration() {
   set_conflicting_relay_search({});
   try {
-    registration_.leave(store_);
+    registration_.unregister(store_);
   } catch (const std::exception&) {
     // The entry will count as lost.
   }

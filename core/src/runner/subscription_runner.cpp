@@ -69,7 +69,7 @@ class SubscriptionWorker final : public RelayWorker {
     tables_.wait(longest);
     return true;
   }
-  bool has_news() override { return true; }
+  bool poll_for_work() override { return true; }
   [[nodiscard]] bool detects_commits() const noexcept override { return false; }
 
   void request_stop() noexcept override { relay_.request_stop(); }

@@ -19,7 +19,7 @@ class UnknownCommitTracker {
   }
 
   /// Returns why the drain has failed, or "" if no answer was lost or no event is in progress.
-  [[nodiscard]] std::string failure(IEventRepository& store) const {
+  [[nodiscard]] std::string drain_error(IEventRepository& store) const {
     try {
       if (last_unknown_outcome_error_.empty() || store.backlog().in_progress == 0) return {};
     } catch (const StorageError& error) {

@@ -14,7 +14,7 @@ namespace waybill {
 /// - signal_wake_all(), which wakes all. It is for a change that no commit announces, such as a resumed route.
 ///
 /// Both are counted, so that a worker also notices those that came before it began to wait.
-class WakeUps {
+class WakeUpTracker {
  public:
   /// One wait of one worker. `wakes_on_commits` says that the worker is able to claim, so that a commit may bring it
   /// work.

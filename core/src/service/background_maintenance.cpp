@@ -81,13 +81,13 @@ BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, 
   // If maintenance was not requested, the first pass waits a little, so that the backlog is delivered first.
   periodic_pass_task_.start(
       [this](bool /*woken*/) {
-        pass();
+        run_pass();
         return options_.every;
       },
-      is_asked_for() ? Duration{0} : options_.every / 10);
+      is_explicitly_configured() ? Duration{0} : options_.every / 10);
 }
 
-bool BackgroundMaintenance::is_asked_for() const {
+bool BackgroundMaintenance::is_explicitly_configured() const {
   return removes_events(options_.retention) || process_options_.every;
 }
 
@@ -101,7 +101,7 @@ Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const 
 
 // Replaces the cleaner if the rules have changed the retention, because cleaners with the same retention share one
 // lease. Rules that can't be read don't fail here: they stop only the cleaner's removals, and not its other work.
-void BackgroundMaintenance::follow_rules() try {
+void BackgroundMaintenance::reload_rules() try {
   const Retention now = retention_under(read_rules(connection_->get()));
   if (now.archive_after == options_.retention.archive_after && now.purge_after == options_.retention.purge_after)
     return;
@@ -115,7 +115,7 @@ void BackgroundMaintenance::follow_rules() try {
 }
 
 void BackgroundMaintenance::drained() {
-  if (draining_ && is_asked_for()) pass();
+  if (draining_ && is_explicitly_configured()) run_pass();
 }
 
 void BackgroundMaintenance::end() noexcept {
@@ -134,20 +134,21 @@ void BackgroundMaintenance::end() noexcept {
 }
 
 // A pass may go on for hours. No transaction is open between its steps, so others get the connection then.
-bool BackgroundMaintenance::rest(Duration time) {
+bool BackgroundMaintenance::pause_between_steps(Duration time) {
   connection_->unlock();
   const bool goes_on = stop_.sleep(time);
   connection_->lock();
   return goes_on;
 }
 
-void BackgroundMaintenance::pass() noexcept {
+void BackgroundMaintenance::run_pass() noexcept {
   if (stop_.is_stopped()) return;
   try {
     if (!connection_) connection_ = std::make_shared<SideConnection>(store_);
     const std::lock_guard turn(*connection_);
-    follow_rules();
-    if (!janitor_) janitor_.emplace(connection_->get(), options_, [this](Duration time) { return rest(time); });
+    reload_rules();
+    if (!janitor_)
+      janitor_.emplace(connection_->get(), options_, [this](Duration time) { return pause_between_steps(time); });
     const RetentionCleanerReport report = janitor_->pass();
     if (report.archived + report.purged != 0)
       log_(LogLevel::info, "maintenance: " + counted(report.archived, "event") + " archived, " +
@@ -156,17 +157,17 @@ void BackgroundMaintenance::pass() noexcept {
     std::string complaint;
     for (const StorageError& error : report.errors)
       complaint += (complaint.empty() ? "" : "; ") + std::string{error.what()};
-    complain(complaint);
+    log_error_if_new(complaint);
   } catch (const std::exception& error) {
-    complain(error.what());
+    log_error_if_new(error.what());
   }
 }
 
 // Logs an error unless it is the same as last time. It is a warning only if maintenance was requested, since a database
 // user may have only the privileges for delivery.
-void BackgroundMaintenance::complain(const std::string& complaint) {
+void BackgroundMaintenance::log_error_if_new(const std::string& complaint) {
   if (!complaint.empty() && complaint != last_error_message_)
-    log_(is_asked_for() ? LogLevel::warning : LogLevel::info,
+    log_(is_explicitly_configured() ? LogLevel::warning : LogLevel::info,
          "maintenance: " + complaint + "; it is tried again every " + format_duration(options_.every));
   last_error_message_ = complaint;
 }

@@ -190,12 +190,13 @@ class RelayService::Impl {
       const State state = supervisors_[at]->state();
       if (state.error) std::rethrow_exception(state.error);
       const StoreReport& one = all.stores.emplace_back(state.report);
-      add(sum.total, one.summary.total);
+      add_step_counts(sum.total, one.summary.total);
       sum.breaker_open = sum.breaker_open || one.summary.breaker_open;
       sum.stuck = sum.stuck || one.summary.stuck;
       if (sum.finished.empty()) sum.finished = one.summary.finished;
       if (!one.summary.store_error.empty())
-        sum.store_error += (sum.store_error.empty() ? "" : "; ") + plans_[at].prefix() + one.summary.store_error;
+        sum.store_error +=
+            (sum.store_error.empty() ? "" : "; ") + plans_[at].message_prefix() + one.summary.store_error;
       all.left = all.left && one.left ? std::optional{*all.left + *one.left} : std::nullopt;
       all.dead_deliveries += one.dead_deliveries;
       all.sources.insert(all.sources.end(), one.sources.begin(), one.sources.end());
@@ -209,7 +210,7 @@ class RelayService::Impl {
       try {
         call(plan);
       } catch (const ConfigError& error) {
-        std::rethrow_exception(detail::with_message_prefix(plan.prefix(), error));
+        std::rethrow_exception(detail::with_message_prefix(plan.message_prefix(), error));
       }
     }
   }

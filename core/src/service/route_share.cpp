@@ -48,7 +48,7 @@ bool SharedRouteTracker::may_have_more() const {
   const std::lock_guard lock(mutex_);
   for (const SharedRoute& route : shared_routes_) {
     const Gate& gate = *plan_.gates[route.route_index];
-    if (!route.empty && !gate.is_down() && !gate.is_paused()) return true;
+    if (!route.was_found_empty && !gate.is_down() && !gate.is_paused()) return true;
   }
   return false;
 }
@@ -66,13 +66,13 @@ bool SharedRouteTracker::has_availability_changed() {
 
 void SharedRouteTracker::note_settlement() {
   const std::lock_guard lock(mutex_);
-  for (SharedRoute& route : shared_routes_) route.empty = false;
+  for (SharedRoute& route : shared_routes_) route.was_found_empty = false;
 }
 
 void SharedRouteTracker::note_claim(const ClaimRequest& request, const ClaimResult& result) {
   const std::lock_guard lock(mutex_);
   for (SharedRoute& route : shared_routes_)
-    if (request.routes.at(route.route_index).take) route.empty = result.events.empty() && !result.more;
+    if (request.routes.at(route.route_index).take) route.was_found_empty = result.events.empty() && !result.more;
 }
 
 }  // namespace waybill

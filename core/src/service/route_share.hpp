@@ -39,7 +39,7 @@ class SharedRouteTracker {
   const StorePlan& plan_;
   struct SharedRoute {
     std::size_t route_index{0};  ///< The route's position in the plan.
-    bool empty{false};
+    bool was_found_empty{false};
     bool is_destination_down{false};
   };
   mutable std::mutex mutex_;

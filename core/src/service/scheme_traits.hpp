@@ -16,7 +16,7 @@ struct SchemeTraits {
   bool is_shared_by_stores{false};
   /// It numbers what it publishes by one store's positions. With several stores those would keep falling back, and each
   /// time the subscribers would report a gap.
-  bool serves_one_store{false};
+  bool requires_single_store{false};
   /// It limits the calls of all workers itself, and each of its slots takes many events.
   bool limits_own_concurrency{false};
   /// With the rule `pipeline`, one worker reads the store while another waits for the receipts. A program or a handler
@@ -32,7 +32,7 @@ struct SchemeTraits {
   constexpr auto kKnown = std::to_array<SchemeTraits>({
       {.prefix = "stdout:", .is_shared_by_stores = true},
       {.prefix = "exec:", .is_shared_by_stores = true},
-      {.prefix = "zmq+pub", .is_shared_by_stores = true, .serves_one_store = true},
+      {.prefix = "zmq+pub", .is_shared_by_stores = true, .requires_single_store = true},
       {.prefix = "zmq+", .is_shared_by_stores = true},
       {.prefix = "service:", .limits_own_concurrency = true},
       {.prefix = "kafka:", .gains_from_second_worker = true},

@@ -184,7 +184,7 @@ class SharedDestination::PermitLimitedTransport final : public ITransport {
     }
   }
   [[nodiscard]] std::string finished() const override {
-    return own_transport_ ? own_transport_->finished() : destination_.finished();
+    return own_transport_ ? own_transport_->finished() : destination_.finish_reason();
   }
   [[nodiscard]] ISender* window_sender() override {
     ISender* own = own_transport_ ? own_transport_->window_sender() : nullptr;
@@ -221,7 +221,7 @@ bool SharedDestination::matches_route(const RouteOptions& route) const {
 }
 
 void SharedDestination::add_store() {
-  if (++store_count_ > 1 && traits_of_scheme(route_.url).serves_one_store)
+  if (++store_count_ > 1 && traits_of_scheme(route_.url).requires_single_store)
     throw ConfigError("route '" + route_.name() +
                       "' is that of several stores, but the positions and the replay of zmq+pub are those of one: give "
                       "each store a [[store.route]] with an address of its own, or use zmq+ack");
@@ -273,7 +273,7 @@ void SharedDestination::release_permit(PooledTransport lent) {
 }
 
 // Only the idle transports are asked. One that is lent out is asked when its borrower's step ends.
-std::string SharedDestination::finished() const {
+std::string SharedDestination::finish_reason() const {
   const std::lock_guard lock(mutex_);
   for (const PooledTransport& transport : free_transports_)
     if (std::string why = transport->finished(); !why.empty()) return why;

@@ -59,7 +59,7 @@ class SharedDestination {
   /// has none. A worker that times out keeps its ticket for the next call.
   [[nodiscard]] bool acquire_permit(std::uint64_t& ticket, PooledTransport& lent);
   void release_permit(PooledTransport lent);
-  [[nodiscard]] std::string finished() const;
+  [[nodiscard]] std::string finish_reason() const;
 
   const RouteOptions route_;
   const unsigned worker_count_;

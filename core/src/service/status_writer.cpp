@@ -89,7 +89,7 @@ std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken
   // only after activity.
   run_and_log_errors(other_relays_task_, [&] {
     if (!dependencies_.registration.must_renew_entry() && !dependencies_.routes.empty())
-      (void)dependencies_.registration.others(store);
+      (void)dependencies_.registration.other_relay_ids(store);
   });
   warn_of_conflicts();
   std::optional<Duration> wait =
@@ -118,7 +118,7 @@ void StatusWriter::close(IEventRepository& store) noexcept {
     // The sources are recorded before the relay leaves the list, so that no reader finds a source unread without
     // knowing since when.
     if (!dependencies_.plan.served.sources.empty()) record_known_sources(store, dependencies_.sources.status(), true);
-    dependencies_.registration.leave(store);
+    dependencies_.registration.unregister(store);
   });
 }
 
@@ -193,8 +193,9 @@ void StatusWriter::write_route_states(IEventRepository& store) noexcept {
       changed = changed || is_worth_writing(routes[at], written_routes_[at].destination);
     }
     if (!changed || routes.empty()) return;
-    save_routes(store, routes,
-                {dependencies_.registration.id(), [&] { return dependencies_.registration.others(store); }, closing_});
+    save_routes(
+        store, routes,
+        {dependencies_.registration.id(), [&] { return dependencies_.registration.other_relay_ids(store); }, closing_});
     written_routes_ = std::move(routes);
     written_expired_counts_ = std::move(expiries);
   });
@@ -208,7 +209,7 @@ bool StatusWriter::is_worth_writing(const RouteState& route, const DestinationSt
   const DestinationState& state = route.destination;
   if (state == noted) return false;
   if (!state.down_since && state.endpoints_paused == 0 && !dependencies_.spares_flash) return true;
-  const Timestamp asked = dependencies_.commands.last_try();
+  const Timestamp asked = dependencies_.commands.last_try_command_at();
   const bool is_answer = noted.last_error_time < asked && state.last_error_time >= asked;
   const bool has_new_retry_after = state.next_try != noted.next_try &&
                                    state.next_try > state.last_error_time.value_or(Timestamp{}) + route.longest_pause;

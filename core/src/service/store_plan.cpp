@@ -109,7 +109,7 @@ void choose_routes(StorePlan& plan) {
   if (!routes.empty() && !plan.connectors.open_route) throw ConfigError("Connectors::open_route is empty");
   if (!plan.served.subscriptions.empty() && !(kWithSubscriptions && plan.connectors.open_subscription))
     throw ConfigError("subscriptions need Connectors::open_subscription, and a build with WAYBILL_WITH_SUBSCRIPTIONS");
-  for (const RouteOptions& route : routes) plan.workers.push_back(route.workers.value_or(plan.options.workers));
+  for (const RouteOptions& route : routes) plan.worker_counts.push_back(route.workers.value_or(plan.options.workers));
 }
 
 bool takes_every_type(const RouteOptions& route) {
@@ -131,7 +131,7 @@ void assign_shared_destinations(StorePlan& plan, std::vector<std::shared_ptr<Sha
     std::size_t same = 0;
     while (same < known.size() && !known[same]->matches_route(route)) ++same;
     if (same == known.size())
-      known.push_back(std::make_shared<SharedDestination>(route, plan.workers[at], plan.options.lease / 3));
+      known.push_back(std::make_shared<SharedDestination>(route, plan.worker_counts[at], plan.options.lease / 3));
     known[same]->add_store();
     plan.destinations.push_back(known[same]);
     plan.gates.push_back(known[same]->gate()->with_own_pause());
@@ -170,7 +170,7 @@ std::string StorePlan::partition_group(bool writes_once) const {
 
 RunnerOptions StorePlan::runner_options() const {
   RunnerOptions runner;
-  runner.workers = workers;
+  runner.workers = worker_counts;
   runner.poll = options.poll;
   runner.idle_poll = options.idle_poll;
   runner.shutdown_deadline = options.shutdown_deadline;
@@ -197,7 +197,7 @@ RunnerOptions StorePlan::runner_options() const {
 OpenContext StorePlan::transport_context() const {
   OpenContext context;
   context.log = log;
-  if (options.debug) context.debug = [this](std::string_view line) { options.debug(prefix().append(line)); };
+  if (options.debug) context.debug = [this](std::string_view line) { options.debug(message_prefix().append(line)); };
   context.open_store = transport_store;
   return context;
 }
@@ -257,7 +257,7 @@ PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventQueries& st
             given.connectors,
             given.served,
             given.log,
-            given.workers,
+            given.worker_counts,
             given.destinations,
             given.gates,
             given.log_listener,
@@ -272,10 +272,10 @@ PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventQueries& st
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
   if (names_workers || rules_.value("pipeline") != "yes") return;
-  for (std::size_t at = 0; at < plan_.workers.size(); ++at)
+  for (std::size_t at = 0; at < plan_.worker_counts.size(); ++at)
     if (const RouteOptions& route = plan_.served.routes[at];
         traits_of_scheme(route.url).gains_from_second_worker && !route.workers && !plan_.destinations[at]->is_shared())
-      plan_.workers[at] = 2;
+      plan_.worker_counts[at] = 2;
 }
 
 std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connectors& connectors) {
@@ -285,7 +285,7 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
   for (const ServedStore& served : options.stores) {
     StorePlan plan{options, connectors, served, {}};
     if (!plan.served.telemetry) plan.served.telemetry = std::make_shared<NoTelemetry>();
-    plan.log = [sink = options.log, prefix = plan.prefix()](LogLevel level, std::string_view line) {
+    plan.log = [sink = options.log, prefix = plan.message_prefix()](LogLevel level, std::string_view line) {
       if (sink) sink(level, prefix + std::string{line});
     };
     if (options.log) plan.log_listener = served.store.listen(plan.log);
@@ -295,7 +295,7 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
     try {
       choose_routes(plan);
     } catch (const ConfigError& error) {
-      std::rethrow_exception(detail::with_message_prefix(plan.prefix(), error));
+      std::rethrow_exception(detail::with_message_prefix(plan.message_prefix(), error));
     }
     assign_shared_destinations(plan, known);
     plans.push_back(std::move(plan));

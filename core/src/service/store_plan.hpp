@@ -20,7 +20,7 @@ struct StorePlan {
   ServedStore served;  ///< Its routes are in the order in which they are tried, and its telemetry is never empty.
   LogSink log;         ///< The log names the store if that has a name, and is never empty.
   // For each route:
-  std::vector<unsigned> workers{};
+  std::vector<unsigned> worker_counts{};
   std::vector<std::shared_ptr<SharedDestination>> destinations{};
   /// The destinations' gates, wrapped so that a pause applies to this store alone.
   std::vector<std::shared_ptr<Gate>> gates{};
@@ -31,7 +31,7 @@ struct StorePlan {
   detail::TransportStore transport_store{[store = served.store] { return store.connect(); }};
 
   /// Returns `store NAME: `, or nothing for a store without a name.
-  [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
+  [[nodiscard]] std::string message_prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
   /// Whether an event that this program has no handler for is left to another instance, as in a rolling deployment.
   [[nodiscard]] bool leaves_unhandled_types_to_others() const { return rules.value("preset") == "production"; }
   /// Whether another store has one of its destinations too.

@@ -27,8 +27,8 @@
 namespace waybill {
 namespace {
 
-std::unique_ptr<SubscriptionService> subscriptions_of(const StorePlan& plan, ITelemetry& telemetry,
-                                                      PeriodicTask& writing, const SourceThreads& sources) {
+std::unique_ptr<SubscriptionService> make_subscription_service(const StorePlan& plan, ITelemetry& telemetry,
+                                                               PeriodicTask& writing, const SourceThreads& sources) {
   if constexpr (kWithSubscriptions)
     if (plan.connectors.open_subscription)
       return serve_subscriptions(
@@ -61,7 +61,7 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool i
   relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
   for (const RouteOptions& route : plan.served.routes)
     relay.routes.push_back(
-        {route.name(), route.pattern.to_string(), plan.workers[relay.routes.size()], route.event_types});
+        {route.name(), route.pattern.to_string(), plan.worker_counts[relay.routes.size()], route.event_types});
   return relay;
 }
 
@@ -87,7 +87,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       status_writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   require_url_fields_present(plan_, traits_.fixed_fields);
-  subscriptions_ = subscriptions_of(plan_, sampler_, status_thread_, sources_);
+  subscriptions_ = make_subscription_service(plan_, sampler_, status_thread_, sources_);
   warn_of_clock_skew();
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
@@ -185,7 +185,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
     const bool availability_changed = shared_route_tracker_.has_availability_changed();
     const bool has_work = outages_.look(own, steady_time());
     const bool has_types = have_waiting_types_changed();
-    return commands_.follow(own) || availability_changed || has_work || has_types;
+    return commands_.poll(own) || availability_changed || has_work || has_types;
   };
   if (options.relay.waits_while_failing) options.relay.on_claim = [this] { outages_.expect_news(); };
   options.on_activity = [this] { status_thread_.wake(); };
@@ -283,7 +283,7 @@ std::string StoreService::store_error() const {
   return error.empty() ? subscriptions_->store_error() : error;
 }
 
-void StoreService::describe(StoreStatus& status) const {
+void StoreService::fill_status(StoreStatus& status) const {
   status.sources = sources_.status();
   if (runner_) {
     const std::string error = store_error();

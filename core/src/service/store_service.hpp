@@ -52,7 +52,7 @@ class StoreService {
 
   void stop(bool now);
   /// Fills in all but the routes.
-  void describe(StoreStatus& status) const;
+  void fill_status(StoreStatus& status) const;
 
  private:
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();

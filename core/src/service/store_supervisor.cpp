@@ -53,7 +53,7 @@ StoreStatus StoreSupervisor::status() const {
   }
   const std::lock_guard lock(mutex_);
   if (service_) {
-    service_->describe(status);
+    service_->fill_status(status);
   } else {
     status.problem = last_open_error_.empty() ? "not running" : last_open_error_;
     status.total = state_.report.summary.total;
@@ -84,7 +84,8 @@ bool StoreSupervisor::try_to_open_and_serve(bool drain, bool is_first) {
   } catch (const ConfigError& error) {
     // Wrong settings end the whole service only at the first try. Later the other stores are at work, and an error such
     // as a port in use must not stop them.
-    return note_failure(error.what(), drain, is_first ? detail::with_message_prefix(plan_.prefix(), error) : nullptr);
+    return note_failure(error.what(), drain,
+                        is_first ? detail::with_message_prefix(plan_.message_prefix(), error) : nullptr);
   } catch (const std::exception& error) {
     return note_failure(error.what(), drain, nullptr);
   }
@@ -112,7 +113,7 @@ bool StoreSupervisor::serve(bool drain) {
   StoreReport report = service_->run();
   const RunSummary last = report.summary;
   std::unique_lock lock(mutex_);
-  add(report.summary.total, state_.report.summary.total);
+  add_step_counts(report.summary.total, state_.report.summary.total);
   report.dead_deliveries += state_.report.dead_deliveries;
   state_.report = std::move(report);  // The report is kept before the last look at the store, which may hang.
   state_.error = service_->error();

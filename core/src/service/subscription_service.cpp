@@ -63,7 +63,7 @@ class SubscriptionThread final : public SubscriptionService {
     // The route to kHandoverUrl sends nothing, but counts each event as delivered. If there is no other route, only the
     // subscriptions' counts are kept.
     if (std::all_of(plan_.served.routes.begin(), plan_.served.routes.end(), finishes_only)) summary.total = {};
-    add(summary.total, summary_.total);
+    add_step_counts(summary.total, summary_.total);
     summary.breaker_open = summary.breaker_open || summary_.breaker_open;
     summary.stuck = summary.stuck || summary_.stuck;
     if (summary.store_error.empty()) summary.store_error = summary_.store_error;

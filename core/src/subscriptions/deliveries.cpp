@@ -31,12 +31,12 @@ bool filter_allows_status(const EventFilter& filter, Status status) {
 /// Returns whether the subscription will get an event that it has not been given yet. `is_new` says that the event is
 /// still to be fanned out. Any other event comes only while a new subscription catches up on those from before its
 /// time. If the filter needs the payload and the event was read without it, it is read here.
-bool will_receive(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
+bool will_receive(Transaction& txn, const SubscriptionDefinition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
   const bool may_catch_up = !is_new && definition.start_includes(event) && !is_withdrawn(event);
   const SubscriptionProgress* progress = may_catch_up ? txn.progress(definition.id) : nullptr;
-  const bool is_caught_up_with = progress != nullptr && progress->catch_up_to;
+  const bool is_caught_up_with = progress != nullptr && progress->catch_up_end_id;
   if (is_new ? !definition.may_receive_new_event(event) : !is_caught_up_with) return false;
   if (wants.members.empty() || !event.event_payload.empty()) return wants.wants(event);
   const std::vector<Event> whole = read_events_by_ids(txn.tables, {}, std::span(&event.id, 1), true);
@@ -45,12 +45,12 @@ bool will_receive(Transaction& txn, const Definition& definition, const Event& e
 
 }  // namespace
 
-Delivery delivery_of(const Held& row, const SubscriptionProgress* progress) {
+Delivery delivery_of(const HeldDelivery& row, const SubscriptionProgress* progress) {
   using State = Delivery::State;
   Delivery delivery{.attempts = row.attempts, .reason = row.reason};
-  if (row.due != Held::kNever) delivery.next_try = row.due;
+  if (row.due != HeldDelivery::kNever) delivery.next_try = row.due;
   if (row.attempts > 0 || is_retry(row)) delivery.last_try = row.changed;
-  if (has_begun(row) && progress != nullptr) delivery.attempts_of_policy = progress->attempts;
+  if (was_attempted(row) && progress != nullptr) delivery.attempts_of_policy = progress->policy_attempt_limit;
   delivery.state = row.dead             ? State::dead
                    : !delivery.next_try ? State::behind
                    : row.attempts > 0   ? State::retrying
@@ -58,7 +58,7 @@ Delivery delivery_of(const Held& row, const SubscriptionProgress* progress) {
   return delivery;
 }
 
-std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const Definition& definition,
+std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const SubscriptionDefinition& definition,
                                                        std::span<const Event> events, FanOutRecords& marks) {
   using State = Delivery::State;
   Tables& tables = txn.tables;
@@ -73,7 +73,7 @@ std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const D
     // A new Delivery is `waiting`. The other states set here are provisional: a row found below overrules them.
     Delivery& delivery = found[event.id];
     if (!fate || fate == Recipients::Fate::withdrawn) continue;
-    delivery.state = fate == Recipients::Fate::given     ? State::delivered
+    delivery.state = fate == Recipients::Fate::enqueued  ? State::delivered
                      : fate == Recipients::Fate::expired ? State::expired
                                                          : State::cancelled;
     delivery.reason = Recipients(mark->second).reason(definition.id);
@@ -81,7 +81,7 @@ std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const D
   }
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
   for (const Id event : tables.queued_among(definition.id, given)) found[event] = {};
-  for (const Held& row : tables.held_among(definition.id, given))
+  for (const HeldDelivery& row : tables.held_among(definition.id, given))
     found[row.event] = delivery_of(row, txn.progress(definition.id));
   // A delivery is cancelled with its event, whether a relay has seen that yet or not.
   for (const Event& event : events) {
@@ -95,8 +95,8 @@ std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const D
 
 // Returns the subscriptions that the events' marks name, those that want an event which is not fanned out yet, and all
 // that are still catching up on old events.
-std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events,
-                                                   FanOutRecords& marks) {
+std::vector<const SubscriptionDefinition*> possible_recipients(Transaction& txn, std::span<const Event> events,
+                                                               FanOutRecords& marks) {
   std::set<Id> ids;
   Ids unoffered;
   for (const Event& event : events) {
@@ -120,14 +120,14 @@ std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<c
         add_recipients(whole);
   }
   Ids with_start;
-  for (const Definition& one : txn.catalog.all())
+  for (const SubscriptionDefinition& one : txn.catalog.all())
     if (one.start.from != SubscriptionStart::From::now) with_start.push_back(one.id);
   txn.load_progress(with_start);
   for (const Id id : with_start)
-    if (const SubscriptionProgress* progress = txn.progress(id); progress != nullptr && progress->catch_up_to)
+    if (const SubscriptionProgress* progress = txn.progress(id); progress != nullptr && progress->catch_up_end_id)
       ids.insert(id);
-  std::vector<const Definition*> found;
-  for (const Definition& one : txn.catalog.all())
+  std::vector<const SubscriptionDefinition*> found;
+  for (const SubscriptionDefinition& one : txn.catalog.all())
     if (ids.contains(one.id)) found.push_back(&one);
   return found;
 }
@@ -212,7 +212,7 @@ EventFilter without_state_conditions(EventFilter filter) {
 // so they are found through their own queued and held rows, plus `coming`, the events that await fan-out. The events
 // themselves are walked instead (`by_event`) if the filter names particular ones or allows finished deliveries, which
 // have no rows. `coming` is filled at its first use, and serves the following pages too.
-DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, const EventFilter& filter,
+DeliveryPage find_delivery_page(Transaction& txn, const SubscriptionDefinition& definition, const EventFilter& filter,
                                 const Page& page, std::optional<Ids>& coming) {
   Tables& tables = txn.tables;
   DeliveryPage found;
@@ -223,7 +223,7 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
     // catches up. The events are walked then too.
     if (!coming) coming = events_awaiting_fan_out(txn);
     const SubscriptionProgress* progress = txn.progress(definition.id);
-    by_event = coming->size() == kMaxAwaitingFanOut || (progress != nullptr && progress->catch_up_to);
+    by_event = coming->size() == kMaxAwaitingFanOut || (progress != nullptr && progress->catch_up_end_id);
   }
   if (by_event) {
     found.events =
@@ -234,7 +234,7 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
     const auto in_order = [&](Id a, Id b) {
       return page.newest_first ? tables.is_before(b, a) : tables.is_before(a, b);
     };
-    Ids ids = events_of(tables.held(definition.id, walk));
+    Ids ids = event_ids_of_rows(tables.held(definition.id, walk));
     if (filter_allows_status(filter, Status::pending)) {
       for (const Tables::Queued& one : tables.queued(definition.id, walk)) ids.push_back(one.event);
       std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),

@@ -11,14 +11,16 @@ namespace waybill::subscribed {
 /// One transaction lists or changes at most this many deliveries.
 inline constexpr std::size_t kDeliveriesPerTxn = 500;
 
-[[nodiscard]] Delivery delivery_of(const Held& row, const SubscriptionProgress* progress);
+[[nodiscard]] Delivery delivery_of(const HeldDelivery& row, const SubscriptionProgress* progress);
 /// Returns by event id the deliveries that the subscription has or will get. `marks` are those of the events.
-[[nodiscard]] std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const Definition& definition,
+[[nodiscard]] std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn,
+                                                                     const SubscriptionDefinition& definition,
                                                                      std::span<const Event> events,
                                                                      FanOutRecords& marks);
 /// Returns the subscriptions that have or may get a delivery of one of these events, sorted by name.
-[[nodiscard]] std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events,
-                                                                 FanOutRecords& marks);
+[[nodiscard]] std::vector<const SubscriptionDefinition*> possible_recipients(Transaction& txn,
+                                                                             std::span<const Event> events,
+                                                                             FanOutRecords& marks);
 /// Counts, for each subscription, the events that it will get but that are not fanned out yet. It looks only at
 /// events_awaiting_fan_out().
 [[nodiscard]] std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn);
@@ -39,8 +41,8 @@ struct DeliveryPage {
 };
 /// Returns the next page of matching deliveries. `coming` caches the result of events_awaiting_fan_out() from one page
 /// to the next.
-[[nodiscard]] DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, const EventFilter& filter,
-                                              const Page& page, std::optional<Ids>& coming);
+[[nodiscard]] DeliveryPage find_delivery_page(Transaction& txn, const SubscriptionDefinition& definition,
+                                              const EventFilter& filter, const Page& page, std::optional<Ids>& coming);
 /// Implements Subscriptions::query(), with one transaction for each call of find_delivery_page().
 [[nodiscard]] std::vector<Event> query_deliveries(IEventRepository& store, Catalog& catalog, std::string_view name,
                                                   const EventFilter& filter, const Page& page);

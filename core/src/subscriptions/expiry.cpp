@@ -14,7 +14,7 @@ namespace waybill::subscribed {
 namespace {
 
 std::optional<Duration> max_age_of(const Catalog& catalog, Id subscription) {
-  const Definition* const definition = catalog.find(subscription);
+  const SubscriptionDefinition* const definition = catalog.find(subscription);
   return definition != nullptr ? definition->subscription.max_age : std::nullopt;
 }
 
@@ -32,7 +32,7 @@ std::size_t expire_delivery_batch(Transaction& txn, Id subscription, Duration ma
     if (const std::optional<Timestamp> time = scheduled_for(event, before)) scheduled.emplace(event.id, *time);
   const auto age_start = [&](Id event, Timestamp since) {
     const auto time = scheduled.find(event);
-    return std::max(txn.head.age_start(since, txn.now), time == scheduled.end() ? since : time->second);
+    return std::max(txn.shared_state.age_start(since, txn.now), time == scheduled.end() ? since : time->second);
   };
 
   Ids expired_queued;
@@ -45,15 +45,15 @@ std::size_t expire_delivery_batch(Transaction& txn, Id subscription, Duration ma
     tables.dequeue(subscription, events);
     tables.enqueue(subscription, events, start);
   }
-  std::vector<Held> expired_held;
-  std::vector<Held> younger_held;
-  for (Held& row : tables.held_among(subscription, held)) {
+  std::vector<HeldDelivery> expired_held;
+  std::vector<HeldDelivery> younger_held;
+  for (HeldDelivery& row : tables.held_among(subscription, held)) {
     row.queued = age_start(row.event, row.queued);
     (row.queued < before ? expired_held : younger_held).push_back(std::move(row));
   }
   tables.put_held(subscription, younger_held);
-  txn.changed = txn.changed || !younger_queued.empty() || !younger_held.empty();
-  Queue(txn, subscription).give_up(expired_queued, expired_held, Recipients::Fate::expired);
+  txn.has_written = txn.has_written || !younger_queued.empty() || !younger_held.empty();
+  DeliveryQueue(txn, subscription).give_up(expired_queued, expired_held, Recipients::Fate::expired);
   return expired_queued.size() + expired_held.size();
 }
 
@@ -61,7 +61,7 @@ std::size_t expire_delivery_batch(Transaction& txn, Id subscription, Duration ma
 
 void DeliveryExpirer::find_overdue(IEventRepository& store, Catalog& catalog) {
   read_txn(store, catalog, [&](Transaction& txn) {
-    const auto has_max_age = [](const Definition& one) { return one.subscription.max_age.has_value(); };
+    const auto has_max_age = [](const SubscriptionDefinition& one) { return one.subscription.max_age.has_value(); };
     if (std::none_of(catalog.all().begin(), catalog.all().end(), has_max_age)) return;
     for (const auto& [id, oldest] : txn.subscriptions_with_backlog())
       if (const std::optional<Duration> max_age = max_age_of(catalog, id); max_age && oldest < txn.now - *max_age)
@@ -78,7 +78,8 @@ std::size_t DeliveryExpirer::step(IEventRepository& store, Catalog& catalog) {
   write_txn(store, catalog, [&](Transaction& txn) {
     const std::optional<Duration> max_age = max_age_of(catalog, id);  // It may have been changed since the search.
     const Ids queued = max_age ? txn.tables.queued_before(id, txn.now - *max_age, kDeliveriesPerTxn) : Ids{};
-    const Ids held = max_age ? events_of(txn.tables.held_before(id, txn.now - *max_age, kDeliveriesPerTxn)) : Ids{};
+    const Ids held =
+        max_age ? event_ids_of_rows(txn.tables.held_before(id, txn.now - *max_age, kDeliveriesPerTxn)) : Ids{};
     has_more = queued.size() == kDeliveriesPerTxn || held.size() == kDeliveriesPerTxn;
     expired = max_age ? expire_delivery_batch(txn, id, *max_age, queued, held) : 0;
   });
@@ -89,14 +90,14 @@ std::size_t DeliveryExpirer::step(IEventRepository& store, Catalog& catalog) {
 void correct_leases_for_clock(Transaction& txn, Id subscription, Timestamp unstepped) {
   const SubscriptionProgress* known = txn.progress(subscription);
   for (std::size_t at = 0; known != nullptr && at < known->leases.size(); ++at)
-    if (const std::optional<Lease> corrected = known->leases[at].time.corrected({txn.now, unstepped}))
-      txn.edit_progress(subscription).leases[at].time = *corrected;
+    if (const std::optional<Lease> corrected = known->leases[at].period.corrected({txn.now, unstepped}))
+      txn.edit_progress(subscription).leases[at].period = *corrected;
 }
 
 void adjust_for_clock_jump(Transaction& txn, Timestamp before) {
   txn.load_all_progress();
-  for (const Definition& one : txn.catalog.all()) correct_leases_for_clock(txn, one.id, before);
-  txn.changed = txn.head.record_clock_jump(before, txn.now) || txn.changed;
+  for (const SubscriptionDefinition& one : txn.catalog.all()) correct_leases_for_clock(txn, one.id, before);
+  txn.has_written = txn.shared_state.record_clock_jump(before, txn.now) || txn.has_written;
 }
 
 }  // namespace waybill::subscribed

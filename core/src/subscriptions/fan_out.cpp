@@ -37,26 +37,28 @@ class FanOutWriter {
  public:
   explicit FanOutWriter(Transaction& txn) : txn_(txn) {}
 
-  void mark(Id event, std::string mark_text) { fan_out_records_.push_back({event, std::move(mark_text)}); }
+  void add_fan_out_record(Id event, std::string mark_text) {
+    fan_out_records_.push_back({event, std::move(mark_text)});
+  }
   /// The age of a delayed event's delivery counts from its time.
   void queue(Id subscription, const Event& event) {
     events_to_enqueue_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
   }
   /// Gives the subscription an event that has a mark already.
   void add_recipient(Id subscription, const Event& event, std::string mark_text) {
-    Recipients(mark_text).set(subscription, Recipients::Fate::given);
-    mark(event.id, std::move(mark_text));
+    Recipients(mark_text).set(subscription, Recipients::Fate::enqueued);
+    add_fan_out_record(event.id, std::move(mark_text));
     queue(subscription, event);
   }
 
   void save() {
     if (fan_out_records_.empty()) return;
-    txn_.changed = true;
+    txn_.has_written = true;
     txn_.tables.put_marks(fan_out_records_);
     Tables::BySubscription<Tables::Queued> deliveries;
     for (const auto& [key, events] : events_to_enqueue_) {
       for (const Id event : events) deliveries.push_back({key.first, {event, key.second}});
-      txn_.given.insert(key.first);
+      txn_.subscriptions_with_new_work.insert(key.first);
     }
     txn_.tables.enqueue_all(deliveries);
   }
@@ -75,19 +77,21 @@ class FanOut {
 
   // Returns whether there may be more to do. `candidate_ids_` is left with the ids that did not fit.
   bool run() {
-    std::vector<Event> after_tail = tables_.events({}, {kMaxFanOutEvents, false, txn_.head.tail, false});
+    std::vector<Event> after_tail =
+        tables_.events({}, {kMaxFanOutEvents, false, txn_.shared_state.fan_out_cursor, false});
     const Ids tail = event_ids_of(after_tail);
     if (!txn_.catalog.needs_payloads())
       for (Event& event : after_tail) events_by_id_.emplace(event.id, std::move(event));
-    add(tail);
+    add_candidates(tail);
     read_changed_event_ids();
     std::size_t count = plan_events_that_fit();
     // Added predecessors sort before their followers, so what fits must be worked out again.
-    while ((txn_.head.ordered || txn_.catalog.has_ordered_subscription()) && add_predecessors(count))
+    while ((txn_.shared_state.is_ordered_by_default || txn_.catalog.has_ordered_subscription()) &&
+           add_predecessors(count))
       count = plan_events_that_fit();
     const Tables::IdList done(candidate_ids_.data(), count);
-    apply(done);
-    advance_tail(done, tail);
+    apply_plans(done);
+    advance_cursor(done, tail);
     candidate_ids_.erase(candidate_ids_.begin(), candidate_ids_.begin() + static_cast<std::ptrdiff_t>(count));
     return !candidate_ids_.empty() || tail.size() == kMaxFanOutEvents || changed_ids_.size() == kMaxFanOutEvents;
   }
@@ -97,7 +101,7 @@ class FanOut {
   struct EventPlan {
     std::optional<Event> event{};  ///< Its payload is dropped.
     // The text of the mark to be saved.
-    std::string mark{};
+    std::string fan_out_record{};
     Ids recipients{};                      ///< These subscriptions get the event now.
     Ids subscriptions_losing_event{};      ///< These may still wait for an event that had this id and is gone.
     Ids subscriptions_to_withdraw{};       ///< These may still wait for this event, though it was withdrawn.
@@ -109,14 +113,14 @@ class FanOut {
     std::size_t bytes{0};
   };
 
-  void add(const Ids& ids) {
+  void add_candidates(const Ids& ids) {
     candidate_ids_.insert(candidate_ids_.end(), ids.begin(), ids.end());
-    keep_first_distinct(candidate_ids_, kMaxCarriedOverIds, txn_.by_id());
+    keep_first_distinct(candidate_ids_, kMaxCarriedOverIds, txn_.queue_order());
   }
 
   void read_changed_event_ids() {
-    changed_ids_ = events_of(tables_.queued(Tables::kChanged, {kMaxFanOutEvents}));
-    if (!changed_ids_.empty()) add(changed_ids_);
+    changed_ids_ = event_ids_of_rows(tables_.queued(Tables::kChanged, {kMaxFanOutEvents}));
+    if (!changed_ids_.empty()) add_candidates(changed_ids_);
   }
 
   /// Returns how many of the first ids fit into this transaction, and makes their plans. Events are read in parts,
@@ -129,7 +133,7 @@ class FanOut {
          count < most && deliveries < kMaxFanOutDeliveries && bytes < kMaxFanOutBytes; ++count) {
       const std::size_t part = txn_.catalog.needs_payloads() ? kFirstPart : std::max(kFirstPart, 4 * count);
       if (!plans_by_id_.contains(candidate_ids_[count]))
-        load(Tables::IdList(candidate_ids_).subspan(count, std::min(part, most - count)));
+        load_and_plan(Tables::IdList(candidate_ids_).subspan(count, std::min(part, most - count)));
       const EventPlan& item = plans_by_id_.at(candidate_ids_[count]);
       deliveries += item.recipients.size() + item.subscriptions_losing_event.size() +
                     item.subscriptions_to_withdraw.size() + item.subscriptions_to_reschedule.size();
@@ -139,7 +143,7 @@ class FanOut {
   }
 
   // Reads the events and marks of these ids, and makes a plan for each id that has none yet.
-  void load(Tables::IdList ids) {
+  void load_and_plan(Tables::IdList ids) {
     Ids unread;
     for (const Id id : ids)
       if (!events_by_id_.contains(id) && !plans_by_id_.contains(id)) unread.push_back(id);
@@ -155,10 +159,10 @@ class FanOut {
       item.has_stale_fan_out_record =
           mark != marks.end() && (event == events_by_id_.end() ||
                                   !is_fan_out_record_of(mark->second, event->second, fingerprints_create_time_));
-      if (item.has_stale_fan_out_record) item.subscriptions_losing_event = Recipients(mark->second).given();
+      if (item.has_stale_fan_out_record) item.subscriptions_losing_event = Recipients(mark->second).enqueued();
       if (event != events_by_id_.end())
-        compare_with_mark(std::move(event->second),
-                          mark == marks.end() || item.has_stale_fan_out_record ? nullptr : &mark->second, item);
+        plan_event(std::move(event->second),
+                   mark == marks.end() || item.has_stale_fan_out_record ? nullptr : &mark->second, item);
       else if (mark == marks.end())  // A delivery may have outlived its mark, so all queues are asked.
         for (const auto& [subscription, oldest] : subscriptions_with_backlog())
           item.subscriptions_losing_event.push_back(subscription);
@@ -166,27 +170,28 @@ class FanOut {
   }
 
   const std::map<Id, Timestamp>& subscriptions_with_backlog() {
-    return subscriptions_with_deliveries_ ? *subscriptions_with_deliveries_
-                                          : subscriptions_with_deliveries_.emplace(txn_.subscriptions_with_backlog());
+    return subscriptions_with_backlog_ ? *subscriptions_with_backlog_
+                                       : subscriptions_with_backlog_.emplace(txn_.subscriptions_with_backlog());
   }
 
   // Fills in the plan for an event that exists. `mark` is nullptr if the event has no mark of its own.
-  void compare_with_mark(Event event, std::string* mark, EventPlan& item) {
+  void plan_event(Event event, std::string* mark, EventPlan& item) {
     item.is_new = mark == nullptr;
     item.is_restored = !item.is_new && !is_offered(*mark, event, fingerprints_create_time_);
     if (item.is_new) {
-      item.mark = new_fan_out_record(event, fingerprints_create_time_);
+      item.fan_out_record = new_fan_out_record(event, fingerprints_create_time_);
       txn_.catalog.find_recipients(event, item.recipients);
-      for (const Id subscription : item.recipients) Recipients(item.mark).add(subscription);
+      for (const Id subscription : item.recipients) Recipients(item.fan_out_record).add(subscription);
     } else if (item.is_restored) {
-      item.mark = std::move(*mark);
-      item.recipients = Recipients(item.mark).restore();
+      item.fan_out_record = std::move(*mark);
+      item.recipients = Recipients(item.fan_out_record).restore_withdrawn();
     }
-    if (is_withdrawn(event)) item.subscriptions_to_withdraw = item.is_new ? item.recipients : Recipients(*mark).given();
+    if (is_withdrawn(event))
+      item.subscriptions_to_withdraw = item.is_new ? item.recipients : Recipients(*mark).enqueued();
     // The due time of a delayed event may have been changed. An event that a scan has reported may have lost its time
     // altogether, while one that an operator has sent early is in the list of changed events and still has a time.
     if (!item.is_new && !item.is_restored && (requested_ids_.contains(event.id) || event.next_retry_time))
-      item.subscriptions_to_reschedule = Recipients(*mark).given();
+      item.subscriptions_to_reschedule = Recipients(*mark).enqueued();
     item.bytes = event.event_payload.size();
     std::string().swap(event.event_payload);
     item.event = std::move(event);
@@ -202,12 +207,12 @@ class FanOut {
       if (EventPlan& item = plans_by_id_.at(id); item.event && !item.recipients.empty())
         if (!std::exchange(item.has_predecessors_read, true)) events.push_back(&*item.event);
     if (events.empty()) return false;
-    add(tables_.unoffered_before(events, kMaxCarriedOverIds));
+    add_candidates(tables_.unoffered_before(events, kMaxCarriedOverIds));
     read_changed_event_ids();
     return true;
   }
 
-  void apply(Tables::IdList ids) {
+  void apply_plans(Tables::IdList ids) {
     Ids old_marks;
     std::map<Id, Ids> lost;  // by subscription
     std::map<Id, Ids> withdrawn;
@@ -219,19 +224,19 @@ class FanOut {
       for (const Id subscription : item.subscriptions_losing_event) lost[subscription].push_back(id);
       for (const Id subscription : item.subscriptions_to_withdraw) withdrawn[subscription].push_back(id);
       for (const Id subscription : item.subscriptions_to_reschedule) awaited[subscription].push_back(&*item.event);
-      if (item.is_new || item.is_restored) writer.mark(id, std::move(item.mark));
+      if (item.is_new || item.is_restored) writer.add_fan_out_record(id, std::move(item.fan_out_record));
       if (item.is_new && item.recipients.empty()) ++txn_.unmatched_event_count;
       for (const Id subscription : item.recipients) {
         if (item.is_restored && !decrement_cancelled_count(subscription)) continue;
         writer.queue(subscription, *item.event);
       }
     }
-    for (const auto& [subscription, events] : lost) Queue(txn_, subscription).drop_as_lost(events);
+    for (const auto& [subscription, events] : lost) DeliveryQueue(txn_, subscription).drop_as_lost(events);
     tables_.erase_marks(old_marks);
     writer.save();
-    for (const auto& [subscription, events] : withdrawn) Queue(txn_, subscription).withdraw(events);
-    for (const auto& [subscription, events] : awaited) Queue(txn_, subscription).reschedule(events);
-    txn_.changed = txn_.changed || !old_marks.empty();
+    for (const auto& [subscription, events] : withdrawn) DeliveryQueue(txn_, subscription).withdraw(events);
+    for (const auto& [subscription, events] : awaited) DeliveryQueue(txn_, subscription).reschedule(events);
+    txn_.has_written = txn_.has_written || !old_marks.empty();
   }
 
   /// Takes a restored delivery out of the count of cancelled ones. Returns false if the subscription was removed.
@@ -243,14 +248,14 @@ class FanOut {
   }
 
   // Moves the tail past the events that are done, and removes them from the list of changed events.
-  void advance_tail(Tables::IdList done, const Ids& tail) {
+  void advance_cursor(Tables::IdList done, const Ids& tail) {
     const auto is_left = [&](Id id) { return tables_.is_before(done.back(), id); };
     const auto first_left = std::find_if(tail.begin(), tail.end(), is_left);
-    if (first_left != tail.begin()) txn_.head.tail = *std::prev(first_left);
+    if (first_left != tail.begin()) txn_.shared_state.fan_out_cursor = *std::prev(first_left);
     const Tables::IdList followed(changed_ids_.begin(),
                                   std::find_if(changed_ids_.begin(), changed_ids_.end(), is_left));
     tables_.dequeue(Tables::kChanged, followed);
-    txn_.changed = txn_.changed || first_left != tail.begin() || !followed.empty();
+    txn_.has_written = txn_.has_written || first_left != tail.begin() || !followed.empty();
   }
 
   Transaction& txn_;
@@ -262,7 +267,7 @@ class FanOut {
   Ids changed_ids_;
   std::unordered_map<Id, Event> events_by_id_;
   std::unordered_map<Id, EventPlan> plans_by_id_;
-  std::optional<std::map<Id, Timestamp>> subscriptions_with_deliveries_;
+  std::optional<std::map<Id, Timestamp>> subscriptions_with_backlog_;
 };
 
 /// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`.
@@ -281,7 +286,7 @@ FanOutRecords records_of_fanned_out_events(Tables& tables, const std::vector<Eve
 }  // namespace
 
 bool has_fan_out_work(Transaction& txn) {
-  return !txn.tables.events({}, {1, false, txn.head.tail, false}).empty() ||
+  return !txn.tables.events({}, {1, false, txn.shared_state.fan_out_cursor, false}).empty() ||
          !txn.tables.queued(Tables::kChanged, {1}).empty();
 }
 
@@ -291,15 +296,15 @@ void enqueue_changed(Transaction& txn, Ids events) {
   if (events.empty()) return;
   for (const Id listed : txn.tables.queued_among(Tables::kChanged, events)) std::erase(events, listed);
   txn.tables.enqueue(Tables::kChanged, events, txn.now);
-  txn.changed = txn.has_enqueued_changed_events = true;
+  txn.has_written = txn.has_enqueued_changed_events = true;
 }
 
 // Gives a new subscription one page of the events that existed before it, as far as its start and its filter include
 // them. The position is kept in its `catch_up_cursor`. Returns whether there are more.
-bool catch_up(Transaction& txn, const Definition& definition) {
+bool catch_up(Transaction& txn, const SubscriptionDefinition& definition) {
   const SubscriptionProgress* before = txn.progress(definition.id);
-  if (before == nullptr || !before->catch_up_to) return false;
-  txn.given.insert(definition.id);
+  if (before == nullptr || !before->catch_up_end_id) return false;
+  txn.subscriptions_with_new_work.insert(definition.id);
   EventFilter filter;
   if (definition.start.from == SubscriptionStart::From::time) filter.created_from = definition.start.time;
   const bool payloads =
@@ -323,24 +328,25 @@ bool catch_up(Transaction& txn, const Definition& definition) {
   SubscriptionProgress& progress = txn.edit_progress(definition.id);
   const bool more = is_full(page, events);
   progress.catch_up_cursor = more ? std::optional(events.back().id) : std::nullopt;
-  if (!more) progress.catch_up_to.reset();
+  if (!more) progress.catch_up_end_id.reset();
   return more;
 }
 
 // Replays the events for one subscription. A finished delivery is queued again, a dead one is retried, and any other is
 // left as it is. An event that is not fanned out yet is only listed as changed. Returns how many of the events the
 // subscription will get.
-std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition, std::vector<Event> events) {
+std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition& definition,
+                                  std::vector<Event> events) {
   // They were read before the lock was taken, so maintenance may have removed some.
   const Ids ids = event_ids_of(read_events_by_ids(txn.tables, {}, event_ids_of(events), false));
   const std::unordered_set<Id> remaining(ids.begin(), ids.end());
   std::erase_if(events, [&](const Event& event) { return !remaining.contains(event.id); });
   const Ids queued = txn.tables.queued_among(definition.id, ids);
   std::unordered_set<Id> unfinished(queued.begin(), queued.end());
-  std::vector<Held> dead = txn.tables.held_among(definition.id, ids);
-  for (const Held& one : dead) unfinished.insert(one.event);
-  std::erase_if(dead, [](const Held& one) { return !one.dead; });
-  Queue(txn, definition.id).retry_now(dead);
+  std::vector<HeldDelivery> dead = txn.tables.held_among(definition.id, ids);
+  for (const HeldDelivery& one : dead) unfinished.insert(one.event);
+  std::erase_if(dead, [](const HeldDelivery& one) { return !one.dead; });
+  DeliveryQueue(txn, definition.id).retry_now(dead);
   Ids unoffered;
   FanOutRecords marks = records_of_fanned_out_events(txn.tables, events, unoffered);
   enqueue_changed(txn, unoffered);

@@ -11,7 +11,8 @@
 //
 // The rule may be applied to any id at any time, so it only remains to make sure that no id is overlooked. A pending
 // event is found by its status (scans.hpp), and an event that a route has claimed is in the list of changed events. The
-// tail (SharedSubscriptionState::tail), the id up to which events were last read, only makes the usual case quick.
+// tail (SharedSubscriptionState::fan_out_cursor), the id up to which events were last read, only makes the usual case
+// quick.
 
 #include "transaction.hpp"
 
@@ -26,9 +27,10 @@ bool fan_out(Transaction& txn, Ids& found);
 void enqueue_changed(Transaction& txn, Ids events);
 
 /// Queues some of the existing events for a new subscription. Returns true when there are more.
-bool catch_up(Transaction& txn, const Definition& definition);
+bool catch_up(Transaction& txn, const SubscriptionDefinition& definition);
 
 /// Queues those of the events that the subscription wants, whether it had them or not. Returns how many.
-std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition, std::vector<Event> events);
+std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition& definition,
+                                  std::vector<Event> events);
 
 }  // namespace waybill::subscribed

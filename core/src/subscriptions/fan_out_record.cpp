@@ -52,45 +52,49 @@ std::optional<Recipients::Entry> Recipients::parse_entry_at(std::size_t place) c
   while (place < text_.size() && (text_[place] < '0' || text_[place] > '9')) ++place;
   Entry entry;
   const char* const behind = std::from_chars(text_.data() + place, text_.data() + text_.size(), entry.subscription).ptr;
-  entry.fate = static_cast<std::size_t>(behind - text_.data());
-  if (entry.fate >= text_.size()) return std::nullopt;
-  entry.end = entry.fate + 1;
-  if (entry.end < text_.size() && text_[entry.end] == kReasonBegin)
-    entry.end = std::min(text_.find(kReasonEnd, entry.end), text_.size() - 1) + 1;
+  entry.fate_offset = static_cast<std::size_t>(behind - text_.data());
+  if (entry.fate_offset >= text_.size()) return std::nullopt;
+  entry.end_offset = entry.fate_offset + 1;
+  if (entry.end_offset < text_.size() && text_[entry.end_offset] == kReasonBegin)
+    entry.end_offset = std::min(text_.find(kReasonEnd, entry.end_offset), text_.size() - 1) + 1;
   return entry;
 }
 
 std::optional<Recipients::Entry> Recipients::entry_of(Id subscription) const {
   std::optional<Entry> entry = parse_entry_at(0);
-  while (entry && entry->subscription != subscription) entry = parse_entry_at(entry->end);
+  while (entry && entry->subscription != subscription) entry = parse_entry_at(entry->end_offset);
   return entry;
 }
 
 std::optional<Recipients::Fate> Recipients::find(Id subscription) const {
   const std::optional<Entry> entry = entry_of(subscription);
-  return entry ? std::optional(static_cast<Fate>(text_[entry->fate])) : std::nullopt;
+  return entry ? std::optional(static_cast<Fate>(text_[entry->fate_offset])) : std::nullopt;
 }
 
 Ids Recipients::all() const {
   Ids ids;
-  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end))
+  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end_offset))
     ids.push_back(entry->subscription);
   return ids;
 }
 
-Ids Recipients::given() const {
+Ids Recipients::enqueued() const {
   Ids ids;
-  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end))
-    if (text_[entry->fate] == static_cast<char>(Fate::given)) ids.push_back(entry->subscription);
+  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end_offset))
+    if (text_[entry->fate_offset] == static_cast<char>(Fate::enqueued)) ids.push_back(entry->subscription);
   return ids;
 }
 
 std::string Recipients::reason(Id subscription) const {
   const std::optional<Entry> entry = entry_of(subscription);
-  return entry && entry->end > entry->fate + 3 ? text_.substr(entry->fate + 2, entry->end - entry->fate - 3) : "";
+  return entry && entry->end_offset > entry->fate_offset + 3
+             ? text_.substr(entry->fate_offset + 2, entry->end_offset - entry->fate_offset - 3)
+             : "";
 }
 
-void Recipients::add(Id subscription) { text_.append(std::to_string(subscription)) += static_cast<char>(Fate::given); }
+void Recipients::add(Id subscription) {
+  text_.append(std::to_string(subscription)) += static_cast<char>(Fate::enqueued);
+}
 
 void Recipients::set(Id subscription, Fate fate, std::string_view reason) {
   if (!find(subscription)) add(subscription);
@@ -98,16 +102,16 @@ void Recipients::set(Id subscription, Fate fate, std::string_view reason) {
   std::erase(said, kReasonEnd);
   if (!said.empty()) said = kReasonBegin + said + kReasonEnd;
   if (const std::optional<Entry> entry = entry_of(subscription))
-    text_.replace(entry->fate, entry->end - entry->fate, static_cast<char>(fate) + said);
+    text_.replace(entry->fate_offset, entry->end_offset - entry->fate_offset, static_cast<char>(fate) + said);
   if (fate == Fate::withdrawn && !text_.starts_with(kWithdrawnFlag)) text_.insert(0, 1, kWithdrawnFlag);
 }
 
-Ids Recipients::restore() {
+Ids Recipients::restore_withdrawn() {
   Ids restored;
   text_.erase(0, text_.find_first_not_of(kWithdrawnFlag));
-  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end)) {
-    if (text_[entry->fate] != static_cast<char>(Fate::withdrawn)) continue;
-    text_[entry->fate] = static_cast<char>(Fate::given);
+  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end_offset)) {
+    if (text_[entry->fate_offset] != static_cast<char>(Fate::withdrawn)) continue;
+    text_[entry->fate_offset] = static_cast<char>(Fate::enqueued);
     restored.push_back(entry->subscription);
   }
   return restored;

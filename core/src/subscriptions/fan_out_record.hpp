@@ -28,26 +28,26 @@ class Recipients {
  public:
   /// What became of a delivery. `given` means that it was queued; if it is now neither queued nor held, it has arrived.
   /// `withdrawn` means that it was cancelled because its event was.
-  enum class Fate : char { given = ',', cancelled = 'c', expired = 'x', withdrawn = 'w' };
+  enum class Fate : char { enqueued = ',', cancelled = 'c', expired = 'x', withdrawn = 'w' };
 
   explicit Recipients(std::string& text) : text_(text) {}
   [[nodiscard]] std::optional<Fate> find(Id subscription) const;
   [[nodiscard]] Ids all() const;
   /// Returns the subscriptions whose deliveries may be unfinished.
-  [[nodiscard]] Ids given() const;
+  [[nodiscard]] Ids enqueued() const;
   /// Returns the reason that was recorded with the fate, or an empty string.
   [[nodiscard]] std::string reason(Id subscription) const;
   /// Appends a subscription, which must not be listed yet.
   void add(Id subscription);
   void set(Id subscription, Fate fate, std::string_view reason = {});
   /// Undoes the cancel of the event: sets the fate `withdrawn` back to `given`, and returns the affected subscriptions.
-  Ids restore();
+  Ids restore_withdrawn();
 
  private:
   struct Entry {
     Id subscription{0};
-    std::size_t fate{0};  ///< The index of the fate's character.
-    std::size_t end{0};   ///< The index just after the reason.
+    std::size_t fate_offset{0};  ///< The index of the fate's character.
+    std::size_t end_offset{0};   ///< The index just after the reason.
   };
   [[nodiscard]] std::optional<Entry> parse_entry_at(std::size_t place) const;
   [[nodiscard]] std::optional<Entry> entry_of(Id subscription) const;

@@ -42,10 +42,10 @@ bool EventJsonFields::meets_all(const std::vector<MemberMatch>& conditions) {
 
 // A subscription with conditions that have no wildcard is indexed under one of them, by member and value. The one that
 // the fewest others have too is chosen, so that a lookup yields few candidates.
-void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
+void FilterIndex::rebuild(const std::vector<SubscriptionDefinition>& definitions) {
   *this = {};
   std::unordered_map<std::string, std::size_t> uses;
-  for (const Definition& one : definitions)
+  for (const SubscriptionDefinition& one : definitions)
     for (const MemberMatch& condition : one.subscription.wants.members) ++uses[condition.to_string()];
   for (std::size_t at = 0; at < definitions.size(); ++at) {
     const MemberMatch* rarest = nullptr;
@@ -66,8 +66,8 @@ void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
 
 // Returns the unindexed subscriptions that want the event's "kind", which is its channel, type, aggregate type and
 // topic. The answer is cached for each kind. Conditions on members are not checked here.
-const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(const std::vector<Definition>& definitions,
-                                                                     const Event& event) {
+const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(
+    const std::vector<SubscriptionDefinition>& definitions, const Event& event) {
   constexpr std::size_t kMostKinds = 20'000;
   if (matches_by_event_kind_.size() > kMostKinds) matches_by_event_kind_.clear();
   event_kind_key_.assign(event.publish_channel).append(1, '\0').append(event.event_type).append(1, '\0');
@@ -82,7 +82,8 @@ const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(const std::
 
 // Returns the positions in `definitions` of the subscriptions that want the event. The cache and the index only yield
 // candidates, which are then checked against all their conditions on members.
-std::vector<std::size_t> FilterIndex::matching(const std::vector<Definition>& definitions, const Event& event) {
+std::vector<std::size_t> FilterIndex::matching(const std::vector<SubscriptionDefinition>& definitions,
+                                               const Event& event) {
   EventJsonFields members(event);
   DefinitionIndexes found = unindexed_matches(definitions, event);
   for (const auto& [name, listed] : index_by_member_)

@@ -33,10 +33,11 @@ class EventJsonFields {
 /// aggregate type and topic). Every candidate is still tested against its whole filter.
 class FilterIndex {
  public:
-  void rebuild(const std::vector<Definition>& definitions);
+  void rebuild(const std::vector<SubscriptionDefinition>& definitions);
   /// Returns the indexes of the definitions whose filters match the event, ascending. The definitions must be those of
   /// the last rebuild().
-  [[nodiscard]] std::vector<std::size_t> matching(const std::vector<Definition>& definitions, const Event& event);
+  [[nodiscard]] std::vector<std::size_t> matching(const std::vector<SubscriptionDefinition>& definitions,
+                                                  const Event& event);
 
  private:
   using DefinitionIndexes = std::vector<std::size_t>;
@@ -45,7 +46,7 @@ class FilterIndex {
     std::unordered_map<std::string, DefinitionIndexes> definitions_by_value{};
   };
 
-  [[nodiscard]] const DefinitionIndexes& unindexed_matches(const std::vector<Definition>& definitions,
+  [[nodiscard]] const DefinitionIndexes& unindexed_matches(const std::vector<SubscriptionDefinition>& definitions,
                                                            const Event& event);
 
   std::map<std::string, MemberValueIndex> index_by_member_;

@@ -65,11 +65,11 @@ std::optional<AttemptResult> attempt_result(Outcome::Kind kind) {
 /// One parsed line, which stands for events of one batch that had the same answer. `lease` is the version of the lease
 /// under which they were sent. It rises with each claim, and so orders attempts even if the clock was set back.
 struct HistoryLine {
-  std::int64_t lease{0};
+  std::int64_t lease_version{0};
   Timestamp time{};
-  Duration took{0};
+  Duration duration{0};
   AttemptResult result{};
-  std::string_view events{};
+  std::string_view encoded_events{};
   std::string_view answer{};
 
   /// Returns nullopt for a line that was edited by hand. The history is only for people, so it must fail no delivery.
@@ -94,14 +94,15 @@ struct HistoryLine {
   }
 
   [[nodiscard]] DeliveryAttempt to_delivery_attempt(std::string_view subscription) const {
-    return {std::string(subscription), time, took, result, std::string(answer)};
+    return {std::string(subscription), time, duration, result, std::string(answer)};
   }
 
   /// Calls `visit(id, fingerprint)` for each event until it returns false.
   template <class Visit>
   void for_each_event(Visit visit) const {
     std::uint64_t id = 0;
-    for (std::string_view rest = events; !rest.empty(); rest.remove_prefix(std::min<std::size_t>(2, rest.size()))) {
+    for (std::string_view rest = encoded_events; !rest.empty();
+         rest.remove_prefix(std::min<std::size_t>(2, rest.size()))) {
       std::uint64_t distance = 0;
       const char* const letters = std::from_chars(rest.data(), rest.data() + rest.size(), distance).ptr;
       rest.remove_prefix(static_cast<std::size_t>(letters - rest.data()));
@@ -139,20 +140,20 @@ template <class Visit>
 void for_each_history_line(Transaction& txn, Id subscription, Visit visit) {
   const SubscriptionProgress* progress = txn.progress(subscription);
   for (std::size_t ring = 0; progress != nullptr && ring < progress->history.size(); ++ring) {
-    for_each_history_line(progress->history[ring].lines, visit);
+    for_each_history_line(progress->history[ring].unpaged_lines, visit);
     for (const Tables::HistoryPage& page : txn.tables.history_pages(subscription, page_numbers_of_ring(ring)))
       for_each_history_line(page.text, visit);
   }
 }
 
 /// Adds the newest attempts to deliver the event, oldest first.
-void add_attempts(Transaction& txn, const Definition& definition, const Event& event,
+void add_attempts(Transaction& txn, const SubscriptionDefinition& definition, const Event& event,
                   std::vector<DeliveryAttempt>& attempts) {
   const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
   std::map<std::int64_t, DeliveryAttempt> by_lease;
   for_each_history_line(txn, definition.id, [&](const HistoryLine& line, std::string_view /*text*/) {
     if (line.lists_event(event.id, fingerprint))
-      by_lease[line.lease] = line.to_delivery_attempt(definition.subscription.name);
+      by_lease[line.lease_version] = line.to_delivery_attempt(definition.subscription.name);
     if (by_lease.size() > kMaxAttemptsListedPerEvent) by_lease.erase(by_lease.begin());
   });
   for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
@@ -183,9 +184,9 @@ PagesBySubscription pages_in_ring(Tables& tables, const Ids& subscriptions, std:
 Ids subscriptions_with_history_before(Transaction& txn, std::size_t ring, Timestamp before) {
   Ids found;
   Ids unknown;
-  for (const Definition& one : txn.catalog.all())
+  for (const SubscriptionDefinition& one : txn.catalog.all())
     if (const SubscriptionProgress* progress = txn.progress(one.id)) {
-      const std::optional<Timestamp>& oldest = progress->history[ring].oldest;
+      const std::optional<Timestamp>& oldest = progress->history[ring].oldest_line_time;
       if (!oldest || *oldest < before) (oldest ? found : unknown).push_back(one.id);
     }
   // A ring without `oldest` is usually empty. But an earlier release drops that member when it saves the state, while
@@ -196,12 +197,12 @@ Ids subscriptions_with_history_before(Transaction& txn, std::size_t ring, Timest
 
 void erase_old_lines_in_ring(Transaction& txn, Id subscription, HistoryRing& state,
                              std::vector<Tables::HistoryPage> pages, Timestamp before) {
-  state.oldest.reset();
-  drop_old_lines(state.lines, before, state.oldest);
+  state.oldest_line_time.reset();
+  drop_old_lines(state.unpaged_lines, before, state.oldest_line_time);
   std::vector<Tables::HistoryPage> shortened;
   Ids emptied;
   for (Tables::HistoryPage& page : pages) {
-    const bool is_shorter = drop_old_lines(page.text, before, state.oldest);
+    const bool is_shorter = drop_old_lines(page.text, before, state.oldest_line_time);
     if (page.text.empty())
       emptied.push_back(page.number);
     else if (is_shorter)
@@ -239,8 +240,9 @@ void BatchHistory::add_lines(const BatchAttemptInfo& attempts, AttemptResult res
                              std::span<const Event* const> events) {
   last_attempt_time_ = attempts.time;
   std::string start;
-  for (const std::int64_t number : std::array<std::int64_t, 4>{attempts.lease, attempts.time.time_since_epoch().count(),
-                                                               attempts.took.count(), static_cast<int>(result)})
+  for (const std::int64_t number :
+       std::array<std::int64_t, 4>{attempts.lease_version, attempts.time.time_since_epoch().count(),
+                                   attempts.duration.count(), static_cast<int>(result)})
     start.append(std::to_string(number)) += ' ';
   const std::string end = '|' + truncated_response_line(answer) + '\n';
   std::array<char, kHistoryPageBytes> line{};
@@ -264,14 +266,14 @@ void BatchHistory::record(Transaction& txn, Id subscription) const {
   for (std::size_t ring = 0; ring < lines_by_ring_.size(); ++ring) {
     if (lines_by_ring_[ring].empty()) continue;
     HistoryRing& state = txn.edit_progress(subscription).history[ring];
-    state.oldest = std::min(last_attempt_time_, state.oldest.value_or(last_attempt_time_));
+    state.oldest_line_time = std::min(last_attempt_time_, state.oldest_line_time.value_or(last_attempt_time_));
     for (const std::string& line : lines_by_ring_[ring]) {
-      if (state.lines.size() + line.size() > kHistoryPageBytes) {
+      if (state.unpaged_lines.size() + line.size() > kHistoryPageBytes) {
         const Id place = state.next_page & (kHistoryPagesPerRing - 1);
-        filled[static_cast<Id>(ring) * kHistoryPagesPerRing + place] = std::exchange(state.lines, {});
+        filled[static_cast<Id>(ring) * kHistoryPagesPerRing + place] = std::exchange(state.unpaged_lines, {});
         state.next_page = place + 1;
       }
-      state.lines += line;
+      state.unpaged_lines += line;
     }
   }
   std::vector<Tables::HistoryPage> pages;
@@ -334,7 +336,7 @@ std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
   if (event.archived) return {};
   return collect_in_read_txn<DeliveryAttempt>(store_, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
     FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event.id, 1));
-    for (const Definition& one : txn.catalog.all())
+    for (const SubscriptionDefinition& one : txn.catalog.all())
       if (Recipients(marks[event.id]).find(one.id)) add_attempts(txn, one, event, attempts);
   });
 }

@@ -21,9 +21,9 @@ class BatchHistory {
  public:
   struct BatchAttemptInfo {
     /// BatchLease::version, which puts attempts in order even if the clock is set back.
-    std::int64_t lease{0};
+    std::int64_t lease_version{0};
     Timestamp time{};
-    Duration took{0};
+    Duration duration{0};
     bool hashes_create_time{false};  ///< ISubscriptionTables::has_fixed_create_time()
   };
 

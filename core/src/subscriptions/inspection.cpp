@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kHeldDeliverySampleSize = 1000;
 constexpr std::size_t kMaxBlockersQueried = 50;
 
-SubscriptionStats stats_without_backlog(const Definition& definition, const SubscriptionProgress& progress,
+SubscriptionStats stats_without_backlog(const SubscriptionDefinition& definition, const SubscriptionProgress& progress,
                                         Timestamp now) {
   const BatchLease* const lease = progress.earliest_ending_lease(now);
   return {.subscription = definition.subscription,
@@ -28,7 +28,7 @@ SubscriptionStats stats_without_backlog(const Definition& definition, const Subs
           .cancelled = progress.cancelled,
           .expired = progress.expired,
           .lost = progress.lost,
-          .last_delivery = progress.last_delivery,
+          .last_delivery = progress.last_delivered_at,
           .down_since = progress.down_since,
           .last_error = progress.error,
           .last_error_time = progress.error_time,
@@ -51,10 +51,11 @@ void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
 
 // Returns the event whose delivery `waiting` waits for. An earlier delivery that is not dead is preferred; a dead one
 // is named only if there is no other.
-std::optional<Event> find_blocker(Transaction& txn, const Definition& definition, const Held& waiting) {
+std::optional<Event> find_blocker(Transaction& txn, const SubscriptionDefinition& definition,
+                                  const HeldDelivery& waiting) {
   for (const DeadHead dead : {DeadHead::skip, DeadHead::block})
-    for (const Held& head : txn.tables.held_of(definition.id, waiting.aggregate, dead, 1)) {
-      if (is_behind_another(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
+    for (const HeldDelivery& head : txn.tables.held_of(definition.id, waiting.aggregate, dead, 1)) {
+      if (waits_for_predecessor(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
       std::vector<Event> events = read_events_by_ids(txn.tables, {}, std::span(&head.event, 1), false);
       if (events.empty()) continue;
       overlay_delivery_state(events.front(), delivery_of(head, txn.progress(definition.id)), definition.subscription);
@@ -65,12 +66,12 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
 
 /// Searches a large backlog for blocked deliveries beyond its first rows: behind the failed deliveries that are due
 /// next, and among the newest ones.
-std::vector<Held> find_blocked_in_large_backlog(Transaction& txn, Id subscription) {
-  std::vector<Held> held;
-  for (const Held& head : txn.tables.held_by_time(subscription, Held::kNever, kMaxBlockersQueried)) {
+std::vector<HeldDelivery> find_blocked_in_large_backlog(Transaction& txn, Id subscription) {
+  std::vector<HeldDelivery> held;
+  for (const HeldDelivery& head : txn.tables.held_by_time(subscription, HeldDelivery::kNever, kMaxBlockersQueried)) {
     if (head.attempts > 0)
       held = txn.tables.held_of(subscription, head.aggregate, DeadHead::skip, kHeldDeliverySampleSize);
-    if (std::any_of(held.begin(), held.end(), is_behind_another)) return held;
+    if (std::any_of(held.begin(), held.end(), waits_for_predecessor)) return held;
   }
   return txn.tables.held(subscription, {kHeldDeliverySampleSize, {}, true});
 }
@@ -87,7 +88,7 @@ void add_undelivered_event_ids(Transaction& txn, std::span<const Event> events, 
     const auto mark = marks.find(event.id);
     return mark != marks.end() && is_offered(mark->second, event, with_time);
   });
-  for (const Definition* one : possible_recipients(txn, events, marks)) {
+  for (const SubscriptionDefinition* one : possible_recipients(txn, events, marks)) {
     const bool is_idle =
         !subscriptions_with_backlog.contains(one->id) && one->start.from == SubscriptionStart::From::now;
     // With no unfinished delivery and nothing to catch up on, it can be owed only an event that awaits fan-out.
@@ -101,7 +102,7 @@ void add_undelivered_event_ids(Transaction& txn, std::span<const Event> events, 
 /// Returns the subscriptions that have held deliveries. Each is asked by its key, so a backlog's size does not matter.
 std::set<Id> ids_with_held_deliveries(Transaction& txn) {
   Tables::BySubscription<std::size_t> asked;
-  for (const Definition& one : txn.catalog.all()) asked.emplace_back(one.id, 0);
+  for (const SubscriptionDefinition& one : txn.catalog.all()) asked.emplace_back(one.id, 0);
   const std::vector<Tables::Front> fronts = txn.tables.fronts(asked);
   std::set<Id> found;
   for (std::size_t at = 0; at < asked.size(); ++at)
@@ -114,51 +115,52 @@ std::set<Id> ids_with_held_deliveries(Transaction& txn) {
 // Returns each subscription's state, with the number of its deliveries that are behind another and the blocker of the
 // first of them. Only a sample of the held deliveries is read, or with `event` only the delivery of that event.
 std::vector<SubscriptionHealth> inspect_subscriptions(IEventRepository& store, const Event* event) {
-  auto all = collect_in_read_txn<SubscriptionHealth>(store, [&](Transaction& txn,
-                                                                std::vector<SubscriptionHealth>& found) {
-    txn.load_all_progress();
-    std::set<Id> may_wait = ids_with_held_deliveries(txn);
-    if (event != nullptr) {
-      FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event->id, 1));
-      std::erase_if(may_wait, [&](Id id) { return !Recipients(marks[event->id]).find(id); });
-    }
-    for (const Definition& one : txn.catalog.all()) {
-      const SubscriptionProgress* progress = txn.progress(one.id);
-      if (progress == nullptr) continue;
-      SubscriptionHealth& condition =
-          found.emplace_back(SubscriptionHealth{stats_without_backlog(one, *progress, txn.now)});
-      if (const BatchLease* lease = progress->earliest_ending_lease(txn.now)) condition.lease = *lease;
-      if (!may_wait.contains(one.id)) continue;
-      if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
-        continue;
-      std::vector<Held> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
-                                                : txn.tables.held(one.id, {kHeldDeliverySampleSize});
-      condition.may_have_more = held.size() == kHeldDeliverySampleSize;
-      if (condition.may_have_more && std::none_of(held.begin(), held.end(), is_behind_another))
-        held = find_blocked_in_large_backlog(txn, one.id);
-      std::erase_if(held, [](const Held& row) { return !is_behind_another(row); });
-      condition.behind = held.size();
-      if (!held.empty()) condition.blocker = find_blocker(txn, one, held.front());
-    }
-  });
+  auto all =
+      collect_in_read_txn<SubscriptionHealth>(store, [&](Transaction& txn, std::vector<SubscriptionHealth>& found) {
+        txn.load_all_progress();
+        std::set<Id> may_wait = ids_with_held_deliveries(txn);
+        if (event != nullptr) {
+          FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event->id, 1));
+          std::erase_if(may_wait, [&](Id id) { return !Recipients(marks[event->id]).find(id); });
+        }
+        for (const SubscriptionDefinition& one : txn.catalog.all()) {
+          const SubscriptionProgress* progress = txn.progress(one.id);
+          if (progress == nullptr) continue;
+          SubscriptionHealth& condition =
+              found.emplace_back(SubscriptionHealth{stats_without_backlog(one, *progress, txn.now)});
+          if (const BatchLease* lease = progress->earliest_ending_lease(txn.now)) condition.lease = *lease;
+          if (!may_wait.contains(one.id)) continue;
+          if (one.subscription.order.value_or(
+                  txn.shared_state.is_ordered_by_default ? Ordering::aggregate : Ordering::none) == Ordering::none)
+            continue;
+          std::vector<HeldDelivery> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
+                                                            : txn.tables.held(one.id, {kHeldDeliverySampleSize});
+          condition.may_have_more_blocked = held.size() == kHeldDeliverySampleSize;
+          if (condition.may_have_more_blocked && std::none_of(held.begin(), held.end(), waits_for_predecessor))
+            held = find_blocked_in_large_backlog(txn, one.id);
+          std::erase_if(held, [](const HeldDelivery& row) { return !waits_for_predecessor(row); });
+          condition.blocked_count = held.size();
+          if (!held.empty()) condition.blocker = find_blocker(txn, one, held.front());
+        }
+      });
   if (all.empty()) return all;
   const std::vector<Outage> paused = paused_destinations(store);
   for (SubscriptionHealth& one : all) add_outage(paused, one.stats);
   return all;
 }
 
-std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name) {
+std::map<Id, std::string> leased_deliveries(IEventRepository& store, std::string_view name) {
   using LeasedDelivery = std::pair<Id, std::string>;
   const std::vector<LeasedDelivery> taken =
       collect_in_read_txn<LeasedDelivery>(store, [&](Transaction& txn, std::vector<LeasedDelivery>& found) {
         if (name.empty()) txn.load_all_progress();
-        for (const Definition& one : txn.catalog.all()) {
+        for (const SubscriptionDefinition& one : txn.catalog.all()) {
           const SubscriptionProgress* progress =
               name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
           if (progress == nullptr) continue;
           for (const BatchLease& lease : progress->leases)
-            if (lease.time.holds_at(txn.now))
-              for (const Id event : lease.batch) found.emplace_back(event, one.subscription.name);
+            if (lease.period.holds_at(txn.now))
+              for (const Id event : lease.event_ids) found.emplace_back(event, one.subscription.name);
         }
       });
   return {taken.begin(), taken.end()};
@@ -167,7 +169,7 @@ std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
   return collect_in_read_txn<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
     const std::set<Id> ids = ids_with_held_deliveries(txn);
-    for (const Definition& one : txn.catalog.all())
+    for (const SubscriptionDefinition& one : txn.catalog.all())
       if (ids.contains(one.id)) names.push_back(one.subscription.name);
   });
 }
@@ -201,7 +203,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
         std::map<Id, Tables::Counts> stored;
         for (const auto& counts : txn.tables.counts()) stored.insert(counts);
         txn.load_all_progress();
-        for (const Definition& one : txn.catalog.all()) {
+        for (const SubscriptionDefinition& one : txn.catalog.all()) {
           Tables::Counts counts = stored[one.id];
           if (const auto more = coming.find(one.id); more != coming.end()) {
             counts.waiting += more->second.waiting;
@@ -211,7 +213,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
           // Only a time from a clock that was never set is corrected. Any other step of the clock adds to the age, as
           // it does for a route, because a backlog that is stuck must not look new.
           if (counts.oldest && *counts.oldest < kEarliestSetClock)
-            counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
+            counts.oldest = txn.shared_state.age_start(*counts.oldest, txn.now);
           const SubscriptionProgress* progress = txn.progress(one.id);
           if (progress == nullptr) continue;
           SubscriptionStats& stats = found.emplace_back(stats_without_backlog(one, *progress, txn.now));

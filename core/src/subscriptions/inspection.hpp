@@ -12,8 +12,8 @@ struct SubscriptionHealth {
   BatchLease lease{};  ///< The lease is that of `stats.served_by`.
   /// How many deliveries, in a sample of the held ones, wait for an earlier delivery of their aggregate. The first of
   /// them waits for `blocker`.
-  std::size_t behind{0};
-  bool may_have_more{false};
+  std::size_t blocked_count{0};
+  bool may_have_more_blocked{false};
   std::optional<Event> blocker{};  ///< The event has the state of its delivery.
 };
 
@@ -22,7 +22,7 @@ struct SubscriptionHealth {
                                                                     const Event* event = nullptr);
 /// Returns the ids of the events that relays have leased for this subscription, or for any subscription if `name` is
 /// empty. Each id maps to the name of one such subscription.
-[[nodiscard]] std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name);
+[[nodiscard]] std::map<Id, std::string> leased_deliveries(IEventRepository& store, std::string_view name);
 /// Returns the subscriptions that have deliveries which have failed or have to wait.
 [[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);
 

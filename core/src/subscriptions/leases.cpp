@@ -41,7 +41,7 @@ constexpr Duration kShortestPostponement = kLongestPostponement / 64;
 // Returns the function that postpones deliveries to failing endpoints, or nullptr if no endpoint has a limit. A
 // postponement grows with the endpoint's pause, so that a long outage costs few writes. It ends at a multiple of
 // `step`, so that the postponed deliveries share their next transactions.
-Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timestamp now) {
+DeliveryQueue::Postponement make_postponement(const Gate& gate, const RouteRule& rule, Timestamp now) {
   if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) return nullptr;
   Outcome at_endpoint;
   at_endpoint.endpoint = rule.endpoints ? rule.endpoints->fields : rule.retries->fields;
@@ -51,35 +51,36 @@ Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timest
     // An endpoint that is only slow, or ramps up, still takes deliveries, so its backlog shrinks without this.
     if (flow.condition() == DestinationCondition::up) return std::nullopt;
     Duration step = kLongestPostponement;
-    if (const Duration pause = flow.pause(now + locked.settings().clock_offset, locked.settings()); pause < step)
+    if (const Duration pause = flow.next_pause_length(now + locked.settings().clock_offset, locked.settings());
+        pause < step)
       while (step > kShortestPostponement && step > pause / 2) step /= 2;
     return now + step - now.time_since_epoch() % step;
   };
 }
 
-void erase_settled(Claim& claim, const std::unordered_set<Id>& settled) {
+void erase_settled(ClaimedDeliveries& claim, const std::unordered_set<Id>& settled) {
   std::size_t kept = 0;
   for (std::size_t at = 0; at < claim.rows.size(); ++at) {
     if (settled.contains(claim.rows[at].event)) continue;
     std::swap(claim.rows[kept], claim.rows[at]);
-    claim.held[kept++] = claim.held[at];
+    claim.is_held[kept++] = claim.is_held[at];
   }
   claim.rows.resize(kept);
-  claim.held.resize(kept);
+  claim.is_held.resize(kept);
 }
 
 /// Adds the rows of an earlier claim, in the store's order.
-void merge_earlier_claim(Claim& claim, Claim earlier, Tables& tables) {
+void merge_earlier_claim(ClaimedDeliveries& claim, ClaimedDeliveries earlier, Tables& tables) {
   if (earlier.rows.empty()) return;
-  const std::vector<Held> rows = std::exchange(claim.rows, {});
-  const std::vector<bool> held = std::exchange(claim.held, {});
+  const std::vector<HeldDelivery> rows = std::exchange(claim.rows, {});
+  const std::vector<bool> held = std::exchange(claim.is_held, {});
   for (std::size_t own = 0, old = 0; own < rows.size() || old < earlier.rows.size();) {
     const bool is_own =
         old == earlier.rows.size() || (own < rows.size() && tables.is_before(rows[own].event, earlier.rows[old].event));
-    claim.held.push_back(is_own ? held[own] : earlier.held[old]);
+    claim.is_held.push_back(is_own ? held[own] : earlier.is_held[old]);
     claim.rows.push_back(is_own ? rows[own++] : earlier.rows[old++]);
   }
-  claim.given_up = earlier.given_up;
+  claim.given_up_count_at_claim = earlier.given_up_count_at_claim;
 }
 
 void copy_destination_state(SubscriptionProgress& progress, const DestinationState& state) {
@@ -100,33 +101,35 @@ void copy_destination_state(SubscriptionProgress& progress, const DestinationSta
 
 bool needs_unbatched_settlement(const OpenLease& lease) {
   const auto is_success = [](const Settlement& one) { return one.command == Command::succeed; };
-  return !std::all_of(lease.done.settlements.begin(), lease.done.settlements.end(), is_success) ||
-         std::find(lease.claim.held.begin(), lease.claim.held.end(), true) != lease.claim.held.end();
+  return !std::all_of(lease.pending_settlements.settlements.begin(), lease.pending_settlements.settlements.end(),
+                      is_success) ||
+         std::find(lease.claim.is_held.begin(), lease.claim.is_held.end(), true) != lease.claim.is_held.end();
 }
 
 }  // namespace
 
 /// One subscription's claim, from the gate's admission to the lease.
-struct Leases::ClaimPlan {
-  DueSubscription ready;
-  std::shared_ptr<OpenLease> open;  ///< The lease that goes on, if any.
+struct LeaseUpdater::ClaimPlan {
+  DueSubscription due_subscription;
+  std::shared_ptr<OpenLease> open_lease;  ///< The lease that goes on, if any.
   std::shared_ptr<Dispatcher> dispatcher;
   ClaimRequest request;
   Dispatcher::Passes passes;
   // The claim examines `request.limit` deliveries, and takes at most this many.
-  std::size_t most;
-  InFlightDeliveries under_way;
-  Queue queue;
+  std::size_t max_deliveries;
+  InFlightDeliveries in_flight;
+  DeliveryQueue queue;
   /// When the first lease of another relay ends. The subscription must be checked then, since nothing announces that
   /// the lease's deliveries are free.
   Timestamp other_lease_ends_at{Worker::kNoWork};
-  std::optional<Queue::CandidateSet> choice{};  ///< Without one, the subscription is left to the next transaction.
+  /// Without one, the subscription is left to the next transaction.
+  std::optional<DeliveryQueue::CandidateSet> candidate_set{};
 };
 
 // Returns the lease as this transaction has left it so far. The first call copies it from `lease`, and checks whether
 // it is lost.
-LeaseChange& Leases::pending_change_of(const std::shared_ptr<OpenLease>& lease) {
-  const auto [found, is_new] = exchange_outcome_.changes.try_emplace(lease->subscription);
+LeaseChange& LeaseUpdater::pending_change_of(const std::shared_ptr<OpenLease>& lease) {
+  const auto [found, is_new] = exchange_outcome_.lease_changes.try_emplace(lease->subscription);
   if (is_new)
     found->second = {lease,
                      lease->version,
@@ -136,50 +139,51 @@ LeaseChange& Leases::pending_change_of(const std::shared_ptr<OpenLease>& lease) 
   return found->second;
 }
 
-void Leases::settle(bool all) {
+void LeaseUpdater::settle(bool all) {
   std::size_t separate_count = 0;
   for (const auto& [id, lease] : open_leases_)
-    if (!lease->done.settlements.empty() &&
+    if (!lease->pending_settlements.settlements.empty() &&
         (all || !needs_unbatched_settlement(*lease) || ++separate_count <= kMaxUnbatchedSettlements))
-      exchange_outcome_.settled.insert(id);
-  txn_.load_progress({exchange_outcome_.settled.begin(), exchange_outcome_.settled.end()});
+      exchange_outcome_.settled_subscriptions.insert(id);
+  txn_.load_progress({exchange_outcome_.settled_subscriptions.begin(), exchange_outcome_.settled_subscriptions.end()});
   Tables::BySubscription<Id> arrived;
-  for (const Id id : exchange_outcome_.settled) settle_lease(open_leases_.at(id), arrived);
+  for (const Id id : exchange_outcome_.settled_subscriptions) settle_lease(open_leases_.at(id), arrived);
   txn_.tables.dequeue_all(arrived);
 }
 
 // Records one lease's outcomes, unless the lease is lost. The queued deliveries that have succeeded are added to
 // `arrived`, for the caller to delete. The lease ends if it has no delivery left, and otherwise gets a new version.
-void Leases::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived) {
+void LeaseUpdater::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived) {
   const Id id = lease->subscription;
   std::unordered_set<Id> ended;
-  for (const Settlement& one : lease->done.settlements) ended.insert(one.token.id);
+  for (const Settlement& one : lease->pending_settlements.settlements) ended.insert(one.token.id);
   LeaseChange& change = pending_change_of(lease);
   erase_settled(change.claim, ended);
   if (change.is_lost) {
-    if (txn_.progress(id) != nullptr) exchange_outcome_.fenced.push_back(lease.get());
+    if (txn_.progress(id) != nullptr) exchange_outcome_.fenced_leases.push_back(lease.get());
     return;
   }
   SubscriptionProgress& progress = txn_.edit_progress(id);
   BatchLease& stored = progress.find_or_add_lease(options_.claim.owner);
-  const Queue::SettleResult settled = Queue(txn_, id).settle(lease->claim, stored.batch, lease->done.settlements);
+  const DeliveryQueue::SettleResult settled =
+      DeliveryQueue(txn_, id).settle(lease->claim, stored.event_ids, lease->pending_settlements.settlements);
   for (const std::size_t place : settled.dead_lettered)
     exchange_outcome_.dead_lettered.emplace_back(lease.get(), place);
   for (const Id event : settled.to_dequeue) arrived.emplace_back(id, event);
   lease->history.record(txn_, id);
   copy_destination_state(progress, lease->dispatcher->routes().front().gate->state());
   if (change.claim.rows.empty()) return progress.end_lease(options_.claim.owner);
-  for (Ids* events : {&stored.batch, &stored.given_up})
+  for (Ids* events : {&stored.event_ids, &stored.given_up_event_ids})
     std::erase_if(*events, [&](Id event) { return ended.contains(event); });
-  change.version = stored.version = ++progress.version;
+  change.version = stored.version = ++progress.last_lease_version;
 }
 
 // Claims in rounds. Each takes as many of the `ready` subscriptions as the free `threads` could deliver for, and passes
 // them together through the stages below, so that they share their reads: prepare_claim() and admit() make a plan for
-// each, choose() picks the candidates, and take() leases them. `unstepped` is the time that the store's clock would
-// show had it not been set.
-void Leases::claim(std::span<const DueSubscription> ready, std::size_t threads, SharedSlots slots,
-                   Timestamp unstepped) {
+// each, choose_candidates() picks the candidates, and take() leases them. `unstepped` is the time that the store's
+// clock would show had it not been set.
+void LeaseUpdater::claim(std::span<const DueSubscription> ready, std::size_t threads, SharedSlots slots,
+                         Timestamp unstepped) {
   bool uses_loop = false;  // All subscriptions of the SenderLoop take one thread together.
   // A claim may bring nothing, so a thread that one round had reserved may be free for the next.
   for (std::size_t rows = 0;
@@ -198,21 +202,21 @@ void Leases::claim(std::span<const DueSubscription> ready, std::size_t threads, 
     for (auto one = ready.begin(); one != ready.begin() + static_cast<std::ptrdiff_t>(count); ++one) {
       if (rows >= kMaxRowsReadPerTxn) break;
       const std::size_t planned = plans.size();
-      if (prepare_claim(*one, unstepped)) admit(*one, plans);
-      if (plans.size() > planned) rows += plans.back().under_way.rows_to_read_for(plans.back().request.limit);
+      if (prepare_claim(*one, unstepped)) add_plan_if_admitted(*one, plans);
+      if (plans.size() > planned) rows += plans.back().in_flight.rows_to_read_for(plans.back().request.limit);
     }
     ready = ready.subspan(count);
     exclude_other_relays_deliveries(plans);
-    choose(plans, slots);
+    choose_candidates(plans, slots);
     for (ClaimPlan& plan : plans)
-      if (take(plan) && !(plan.ready.worker->shares_thread() && std::exchange(uses_loop, true)))
+      if (execute_claim(plan) && !(plan.due_subscription.worker->shares_thread() && std::exchange(uses_loop, true)))
         threads -= std::min<std::size_t>(threads, 1);
   }
 }
 
 // Recovers the expired leases of other relays, and continues a new subscription's catching up. Returns whether
 // deliveries can be claimed for the subscription now.
-bool Leases::prepare_claim(const DueSubscription& one, Timestamp unstepped) {
+bool LeaseUpdater::prepare_claim(const DueSubscription& one, Timestamp unstepped) {
   const SubscriptionProgress* known = txn_.progress(one.id);
   if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
     exchange_outcome_.next_work_at.emplace_back(one.id, Worker::kNoWork);
@@ -223,32 +227,34 @@ bool Leases::prepare_claim(const DueSubscription& one, Timestamp unstepped) {
     correct_leases_for_clock(txn_, one.id, unstepped);
     for (const BatchLease& lease : std::vector(known->leases)) {
       if (!is_others(lease)) continue;
-      if (!lease.time.holds_at(txn_.now)) {
+      if (!lease.period.holds_at(txn_.now)) {
         one.worker->needs_unbatched_claim = true;
         if (++unbatched_claim_count_ > kMaxUnbatchedClaims) return false;
         recover_expired_lease(one, lease);
-      } else if (lease.is_exclusive) {
+      } else if (lease.covers_whole_subscription) {
         // A relay of an earlier release has it, and its lease covers the whole subscription.
-        exchange_outcome_.next_work_at.emplace_back(one.id, lease.time.until);
+        exchange_outcome_.next_work_at.emplace_back(one.id, lease.period.until);
         return false;
       }
     }
   }
-  if (!known->catch_up_to) return true;
-  one.worker->last_claim_turn = txn_.head.turn;
+  if (!known->catch_up_end_id) return true;
+  one.worker->last_claim_txn_number = txn_.shared_state.write_txn_count;
   return !catch_up(txn_, txn_.catalog.get(one.worker->subscription().name));
 }
 
 // Ends another relay's expired lease. As on a route, each delivery in it spends an attempt.
-void Leases::recover_expired_lease(const DueSubscription& one, const BatchLease& expired) {
-  OpenLease& lease = *exchange_outcome_.recovered.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
-  Queue queue(txn_, one.id);
-  lease.claim = queue.rebuild_claim(expired.batch, one.worker->subscription());
+void LeaseUpdater::recover_expired_lease(const DueSubscription& one, const BatchLease& expired) {
+  OpenLease& lease =
+      *exchange_outcome_.recovered_leases.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
+  DeliveryQueue queue(txn_, one.id);
+  lease.claim = queue.rebuild_claim(expired.event_ids, one.worker->subscription());
   for (const Event& event : lease.claim.events)
-    lease.dispatcher->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
-                              event.publish_channel, event.topic},
-                             txn_.now, lease.done);
-  for (const std::size_t place : queue.settle(lease.claim, expired.batch, lease.done.settlements).dead_lettered)
+    lease.dispatcher->settle_expired_lease({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
+                                            event.publish_channel, event.topic},
+                                           txn_.now, lease.pending_settlements);
+  for (const std::size_t place :
+       queue.settle(lease.claim, expired.event_ids, lease.pending_settlements.settlements).dead_lettered)
     exchange_outcome_.dead_lettered.emplace_back(&lease, place);
   lease.history.add_expired({expired.version, txn_.now, {}, txn_.tables.has_fixed_create_time()}, lease.claim.events);
   lease.history.record(txn_, one.id);
@@ -256,7 +262,7 @@ void Leases::recover_expired_lease(const DueSubscription& one, const BatchLease&
 }
 
 // Adds a plan if the subscription's gate and window take events now.
-void Leases::admit(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
+void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
   Worker& worker = *one.worker;
   const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
   const auto found = open_leases_.find(one.id);
@@ -269,8 +275,8 @@ void Leases::admit(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
   Timestamp other_lease_ends_at = Worker::kNoWork;
   for (const BatchLease& lease : txn_.progress(one.id)->leases) {
     if (lease.owner == options_.claim.owner) continue;
-    leased += lease.batch.size() + lease.given_up.size();
-    other_lease_ends_at = std::min(other_lease_ends_at, lease.time.until);
+    leased += lease.event_ids.size() + lease.given_up_event_ids.size();
+    other_lease_ends_at = std::min(other_lease_ends_at, lease.period.until);
   }
   ClaimRequest request = dispatcher->options().claim;
   if (leased > 0) leased += open ? pending_change_of(open).claim.rows.size() : 0;
@@ -286,101 +292,107 @@ void Leases::admit(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
   // The last claim met deliveries that must wait, and made them held. If only `most` were examined, a window with
   // little room would need many transactions to get past the rest of them.
   if (worker.examines_full_batch) request.limit = dispatcher->options().claim.limit;
-  InFlightDeliveries under_way(request.ordering, worker.aggregates);
+  InFlightDeliveries under_way(request.ordering, worker.aggregate_cache);
   if (open)
-    for (const Held& row : pending_change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
+    for (const HeldDelivery& row : pending_change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
   plans.push_back({one, open, dispatcher, std::move(request), std::move(passes), most, std::move(under_way),
-                   Queue(txn_, one.id), other_lease_ends_at});
+                   DeliveryQueue(txn_, one.id), other_lease_ends_at});
 }
 
 // Tells each plan which deliveries other relays have in flight. A lease names only events, so their aggregates must be
 // read.
-void Leases::exclude_other_relays_deliveries(std::vector<ClaimPlan>& plans) {
+void LeaseUpdater::exclude_other_relays_deliveries(std::vector<ClaimPlan>& plans) {
   Ids events;
   std::vector<ClaimPlan*> plan_of;
   for (ClaimPlan& plan : plans)
-    for (const BatchLease& lease : txn_.progress(plan.ready.id)->leases) {
+    for (const BatchLease& lease : txn_.progress(plan.due_subscription.id)->leases) {
       if (lease.owner == options_.claim.owner) continue;
-      for (const Ids* listed : {&lease.batch, &lease.given_up})
+      for (const Ids* listed : {&lease.event_ids, &lease.given_up_event_ids})
         events.insert(events.end(), listed->begin(), listed->end());
       plan_of.resize(events.size(), &plan);
     }
   EventCache without_payloads(txn_.tables, EventCache::ReadMode::events);
   const std::vector<const Event*> read = without_payloads.read(events, 0);
   for (std::size_t at = 0; at < read.size(); ++at)
-    plan_of[at]->under_way.add(events[at],
+    plan_of[at]->in_flight.add(events[at],
                                read[at] != nullptr ? std::optional(aggregate_key(*read[at])) : std::nullopt);
 }
 
 // Picks the candidates of all plans, and reads the events of the small claims together, to save a round trip for each.
-void Leases::choose(std::vector<ClaimPlan>& plans, SharedSlots& slots) {
+void LeaseUpdater::choose_candidates(std::vector<ClaimPlan>& plans, SharedSlots& slots) {
   // A claim with more candidates reads their events by itself, and no more bytes than it can take.
   constexpr std::size_t kFewCandidates = 32;
   constexpr std::size_t kMostBytesAhead = 8U << 20;
   Tables::BySubscription<std::size_t> limits;
   for (const ClaimPlan& plan : plans)
-    limits.emplace_back(plan.ready.id, plan.under_way.rows_to_read_for(plan.request.limit));
+    limits.emplace_back(plan.due_subscription.id, plan.in_flight.rows_to_read_for(plan.request.limit));
   std::vector<Tables::Front> fronts = txn_.tables.fronts(limits);
   Ids ahead;
   for (std::size_t at = 0; at < plans.size(); ++at) {
     ClaimPlan& plan = plans[at];
-    Worker& worker = *plan.ready.worker;
+    Worker& worker = *plan.due_subscription.worker;
     worker.needs_unbatched_claim = fronts[at].first_due.has_value();
-    if (worker.shares_thread()) plan.most = std::min(plan.most, slots.room(SharedSlots::used_by(*plan.dispatcher)));
-    if (plan.most == 0 || (worker.needs_unbatched_claim && ++unbatched_claim_count_ > kMaxUnbatchedClaims)) continue;
+    if (worker.shares_thread())
+      plan.max_deliveries =
+          std::min(plan.max_deliveries, slots.claim_allowance(SharedSlots::used_by(*plan.dispatcher)));
+    if (plan.max_deliveries == 0 || (worker.needs_unbatched_claim && ++unbatched_claim_count_ > kMaxUnbatchedClaims))
+      continue;
     if (const std::int32_t attempts = plan.dispatcher->routes().front().retry.attempts();
-        txn_.progress(plan.ready.id)->attempts != attempts)
-      txn_.edit_progress(plan.ready.id).attempts = attempts;
-    const Queue::ClaimRound turn{worker.turn++, postponement(worker.gate(), plan.request.routes.front(), txn_.now)};
+        txn_.progress(plan.due_subscription.id)->policy_attempt_limit != attempts)
+      txn_.edit_progress(plan.due_subscription.id).policy_attempt_limit = attempts;
+    const DeliveryQueue::ClaimRound turn{worker.claim_count++,
+                                         make_postponement(worker.gate(), plan.request.routes.front(), txn_.now)};
     const auto& candidates =
-        plan.choice.emplace(plan.queue.choose(plan.request, turn, plan.under_way, std::move(fronts[at]))).candidates;
-    if (worker.shares_thread()) slots.take(std::min(plan.most, candidates.size()));
+        plan.candidate_set
+            .emplace(plan.queue.choose_candidates(plan.request, turn, plan.in_flight, std::move(fronts[at])))
+            .candidates;
+    if (worker.shares_thread()) slots.take(std::min(plan.max_deliveries, candidates.size()));
     if (plans.size() > 1 && candidates.size() <= kFewCandidates)
-      for (const Queue::Candidate& one : candidates) ahead.push_back(one.row.event);
+      for (const DeliveryQueue::Candidate& one : candidates) ahead.push_back(one.row.event);
   }
-  keep_first_distinct(ahead, ahead.size(), txn_.by_id());
+  keep_first_distinct(ahead, ahead.size(), txn_.queue_order());
   (void)event_cache_.read(ahead, kMostBytesAhead);
 }
 
 // Completes the plan's claim, and adds its deliveries to the stored lease. Returns whether there were any.
-bool Leases::take(ClaimPlan& plan) {
-  if (!plan.choice || claimed_bytes_ >= kMaxClaimedBytesPerTxn) return false;
-  const Id id = plan.ready.id;
-  Worker& worker = *plan.ready.worker;
-  Claim claim = plan.queue.claim(std::move(*plan.choice), plan.request, worker.subscription(), event_cache_, plan.most,
-                                 plan.under_way);
-  worker.last_claim_turn = txn_.head.turn;
+bool LeaseUpdater::execute_claim(ClaimPlan& plan) {
+  if (!plan.candidate_set || claimed_bytes_ >= kMaxClaimedBytesPerTxn) return false;
+  const Id id = plan.due_subscription.id;
+  Worker& worker = *plan.due_subscription.worker;
+  ClaimedDeliveries claim = plan.queue.claim(std::move(*plan.candidate_set), plan.request, worker.subscription(),
+                                             event_cache_, plan.max_deliveries, plan.in_flight);
+  worker.last_claim_txn_number = txn_.shared_state.write_txn_count;
   worker.examines_full_batch = claim.has_deferred_deliveries;
   Timestamp next_work_at =
-      claim.more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.other_lease_ends_at);
+      claim.may_have_more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.other_lease_ends_at);
   if (claim.refused_by_gate > 0)
     next_work_at = std::min(next_work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
   exchange_outcome_.next_work_at.emplace_back(id, next_work_at);
   if (claim.events.empty()) return false;
   for (const Event& event : claim.events) claimed_bytes_ += content_bytes(event);
   SubscriptionProgress& progress = txn_.edit_progress(id);
-  if (!plan.open) progress.end_lease(options_.claim.owner);
+  if (!plan.open_lease) progress.end_lease(options_.claim.owner);
   BatchLease& stored = progress.find_or_add_lease(options_.claim.owner);
-  for (const Held& row : claim.rows) stored.batch.push_back(row.event);
-  std::sort(stored.batch.begin(), stored.batch.end(), txn_.by_id());
-  stored.time = Lease::starting(txn_.now, options_.claim.lease);
-  stored.version = ++progress.version;
-  stored.is_exclusive = false;
-  if (plan.open) merge_earlier_claim(claim, pending_change_of(plan.open).claim, txn_.tables);
-  exchange_outcome_.changes[id] = {plan.open ? plan.open : new_lease(id, plan.dispatcher),
-                                   stored.version,
-                                   std::move(claim),
-                                   std::move(plan.passes),
-                                   false,
-                                   options_.stopwatch()};
+  for (const HeldDelivery& row : claim.rows) stored.event_ids.push_back(row.event);
+  std::sort(stored.event_ids.begin(), stored.event_ids.end(), txn_.queue_order());
+  stored.period = Lease::starting(txn_.now, options_.claim.lease);
+  stored.version = ++progress.last_lease_version;
+  stored.covers_whole_subscription = false;
+  if (plan.open_lease) merge_earlier_claim(claim, pending_change_of(plan.open_lease).claim, txn_.tables);
+  exchange_outcome_.lease_changes[id] = {plan.open_lease ? plan.open_lease : new_lease(id, plan.dispatcher),
+                                         stored.version,
+                                         std::move(claim),
+                                         std::move(plan.passes),
+                                         false,
+                                         options_.stopwatch()};
   return true;
 }
 
-std::shared_ptr<OpenLease> Leases::new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const {
+std::shared_ptr<OpenLease> LeaseUpdater::new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const {
   auto lease = std::make_shared<OpenLease>(OpenLease{id, 0, std::move(dispatcher)});
-  lease->done.observer = [&own = *lease, with_time = txn_.tables.has_fixed_create_time()](
-                             std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp ended,
-                             Duration took) {
+  lease->pending_settlements.observer = [&own = *lease, with_time = txn_.tables.has_fixed_create_time()](
+                                            std::span<const Event> events, std::span<const Outcome> outcomes,
+                                            Timestamp ended, Duration took) {
     own.history.add({own.version, ended, took, with_time}, events, outcomes);
   };
   return lease;

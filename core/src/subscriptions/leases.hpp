@@ -33,7 +33,7 @@ inline constexpr std::size_t kMaxUnbatchedClaims = 16;
 ///
 /// The transaction may run again, so no existing OpenLease is changed here. All changes are collected in an
 /// ExchangeOutcome.
-class Leases {
+class LeaseUpdater {
  public:
   /// A subscription that may have work.
   struct DueSubscription {
@@ -41,7 +41,7 @@ class Leases {
     Worker* worker;
   };
 
-  Leases(Transaction& txn, const RelayOptions& options, const OpenLeases& open, ExchangeOutcome& done)
+  LeaseUpdater(Transaction& txn, const RelayOptions& options, const OpenLeases& open, ExchangeOutcome& done)
       : txn_(txn), options_(options), open_leases_(open), exchange_outcome_(done) {}
 
   /// Records the outcomes of the open leases, and ends the leases that have no deliveries left. Unless `all` is set, it
@@ -59,10 +59,10 @@ class Leases {
   void settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived);
   [[nodiscard]] bool prepare_claim(const DueSubscription& one, Timestamp unstepped);
   void recover_expired_lease(const DueSubscription& one, const BatchLease& expired);
-  void admit(const DueSubscription& one, std::vector<ClaimPlan>& plans);
+  void add_plan_if_admitted(const DueSubscription& one, std::vector<ClaimPlan>& plans);
   void exclude_other_relays_deliveries(std::vector<ClaimPlan>& plans);
-  void choose(std::vector<ClaimPlan>& plans, SharedSlots& slots);
-  [[nodiscard]] bool take(ClaimPlan& plan);
+  void choose_candidates(std::vector<ClaimPlan>& plans, SharedSlots& slots);
+  [[nodiscard]] bool execute_claim(ClaimPlan& plan);
   [[nodiscard]] std::shared_ptr<OpenLease> new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const;
 
   Transaction& txn_;

@@ -36,7 +36,7 @@ class PacedScan {
   [[nodiscard]] bool is_overdue() const { return pacer_.is_overdue(); }
 
   /// Returns the time until the next step, or nullopt if only a commit would call for one.
-  [[nodiscard]] std::optional<Duration> left(CommitCount commits) const {
+  [[nodiscard]] std::optional<Duration> time_until_step(CommitCount commits) const {
     return is_in_progress_ || !commits || commits != commits_at_scan_start_ ? std::optional(pacer_.left())
                                                                             : std::nullopt;
   }
@@ -44,12 +44,12 @@ class PacedScan {
   /// Runs one step if it is due, and adds the event ids that it finds to `found`. While the relay `is_busy` with
   /// deliveries, the pauses are longer, since the scan takes time from them.
   void step_if_due(IEventRepository& store, Catalog& catalog, CommitCount commits, bool is_busy, Ids& found) {
-    if (left(commits) != Duration{0}) return;
+    if (time_until_step(commits) != Duration{0}) return;
     pacer_.begin();
     if (!std::exchange(is_in_progress_, true)) commits_at_scan_start_ = commits;
     const ScanStep step =
-        has_more_to_discover(store) ? ScanStep{.more = true} : scan_step(store, catalog, scan_, found);
-    is_in_progress_ = step.more;
+        has_more_to_discover(store) ? ScanStep{.has_more = true} : scan_step(store, catalog, scan_, found);
+    is_in_progress_ = step.has_more;
     current_scan_found_missed_ = current_scan_found_missed_ || step.found_missed_event;
     if (!is_in_progress_) previous_scan_found_missed_ = std::exchange(current_scan_found_missed_, false);
     is_unthrottled_ = is_unthrottled_ && is_in_progress_;

@@ -43,20 +43,21 @@ class EventCache {
 };
 
 /// Returns true if the delivery must not be attempted, because its event is gone or was withdrawn before it began.
-[[nodiscard]] inline bool is_gone_or_withdrawn(const Event* event, const Held& delivery) noexcept {
-  return event == nullptr || (is_withdrawn(*event) && !has_begun(delivery));
+[[nodiscard]] inline bool is_gone_or_withdrawn(const Event* event, const HeldDelivery& delivery) noexcept {
+  return event == nullptr || (is_withdrawn(*event) && !was_attempted(delivery));
 }
 
 /// The deliveries of one subscription that a claim has taken.
-struct Claim {
+struct ClaimedDeliveries {
   std::vector<Event> events{};  ///< They are in id order, each with the state of this delivery.
   /// For each event, the row that it has as a held delivery, or would get if it became one.
-  std::vector<Held> rows{};
+  std::vector<HeldDelivery> rows{};
   /// For each event, whether its delivery is held now, as opposed to queued.
-  std::vector<bool> held{};
+  std::vector<bool> is_held{};
   Timestamp time{};
-  std::uint64_t given_up{0};  ///< SubscriptionProgress::given_up() had this value at the time of the claim.
-  bool more{false};           ///< Another claim may find more at once.
+  /// SubscriptionProgress::given_up_count() had this value at the time of the claim.
+  std::uint64_t given_up_count_at_claim{0};
+  bool may_have_more{false};  ///< Another claim may find more at once.
   /// The claim found deliveries that must wait, and made them held.
   bool has_deferred_deliveries{false};
   std::optional<Timestamp> next_due{};  ///< When the next held delivery falls due, if the claim has seen that.
@@ -65,9 +66,9 @@ struct Claim {
 };
 
 /// The operations on one subscription's deliveries within one transaction, which this object must not outlive.
-class Queue {
+class DeliveryQueue {
  public:
-  Queue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), id_(subscription) {}
+  DeliveryQueue(Transaction& txn, Id subscription) : txn_(txn), tables_(txn.tables), subscription_id_(subscription) {}
 
   /// Returns the time to which a delivery is postponed, if any. It is asked when too many due deliveries wait for their
   /// endpoints.
@@ -78,14 +79,14 @@ class Queue {
   };
 
   struct Candidate {
-    Held row{};
-    bool held{false};
+    HeldDelivery row{};
+    bool is_held{false};
   };
   /// The deliveries that a claim will look at, before their events are read.
   struct CandidateSet {
     std::vector<Candidate> candidates{};  ///< They are in id order.
-    Claim claim{};                        ///< It says whether and when there is more.
-    bool has_held{false};                 ///< The subscription has held deliveries, which may block a queued candidate.
+    ClaimedDeliveries claim{};            ///< It says whether and when there is more.
+    bool has_held_deliveries{false};      ///< The subscription has held deliveries, which may block a queued candidate.
   };
 
   // A claim has two halves, so that the claims of many subscriptions can read their events together. They obey `limit`,
@@ -98,16 +99,17 @@ class Queue {
   /// Due held deliveries get the share of the limit that claim_shares() gives to retries and scheduled events, or more
   /// if the queue leaves room. With ordering, each brings its followers along, and the earliest of all candidates are
   /// kept.
-  [[nodiscard]] CandidateSet choose(const ClaimRequest& request, const ClaimRound& turn, InFlightDeliveries& under_way,
-                                    Tables::Front front);
+  [[nodiscard]] CandidateSet choose_candidates(const ClaimRequest& request, const ClaimRound& turn,
+                                               InFlightDeliveries& under_way, Tables::Front front);
   /// The second half: reads the candidates' events and takes at most `most` of them. A candidate that follows a
   /// delivery in flight is left as it is. One that must wait for anything else becomes held: without a due time if it
   /// is behind another of its aggregate, due at its time if its event is scheduled, and due now if the gate (the flow
   /// control) has refused it.
-  [[nodiscard]] Claim claim(CandidateSet choice, const ClaimRequest& request, const Subscription& subscription,
-                            EventCache& cache, std::size_t most, InFlightDeliveries& under_way);
+  [[nodiscard]] ClaimedDeliveries claim(CandidateSet choice, const ClaimRequest& request,
+                                        const Subscription& subscription, EventCache& cache, std::size_t most,
+                                        InFlightDeliveries& under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
-  [[nodiscard]] Claim rebuild_claim(const Ids& batch, const Subscription& subscription);
+  [[nodiscard]] ClaimedDeliveries rebuild_claim(const Ids& batch, const Subscription& subscription);
 
   struct SettleResult {
     std::vector<std::size_t> dead_lettered{};  ///< The settlements at these indexes have made a delivery dead.
@@ -117,12 +119,14 @@ class Queue {
   };
   /// Records the outcomes of a claim. `batch` is the list of deliveries in the stored lease; outcomes of other
   /// deliveries are ignored.
-  [[nodiscard]] SettleResult settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements);
+  [[nodiscard]] SettleResult settle(const ClaimedDeliveries& claim, const Ids& batch,
+                                    std::span<const Settlement> settlements);
 
   /// Makes the deliveries due now, and resets their count of attempts.
-  void retry_now(std::vector<Held> rows);
+  void retry_now(std::vector<HeldDelivery> rows);
   /// Finishes the deliveries without delivering them, and records that fate in their marks.
-  void give_up(const Ids& queued, const std::vector<Held>& held, Recipients::Fate fate, std::string_view reason = {});
+  void give_up(const Ids& queued, const std::vector<HeldDelivery>& held, Recipients::Fate fate,
+               std::string_view reason = {});
   /// Cancels the deliveries of these events that have not begun.
   void withdraw(const Ids& events);
   /// Gives the deliveries that wait for these delayed events the times that the events have now.
@@ -131,27 +135,30 @@ class Queue {
   void drop_as_lost(const Ids& events);
 
  private:
-  [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
-                                               EventCache& cache);
-  [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim, const Ids& batch);
-  [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const InFlightDeliveries& under_way,
-                                            std::size_t most, const Postponement& postponement, Claim& claim);
-  [[nodiscard]] std::int32_t policy_attempts();
-  Ids remove_undelivered(const Ids& queued, const std::vector<Held>& held);
+  [[nodiscard]] std::vector<const Event*> read_candidate_events(std::vector<Candidate>& candidates,
+                                                                const ClaimRequest& request, EventCache& cache);
+  [[nodiscard]] std::unordered_set<Id> still_claimed(const ClaimedDeliveries& claim, const Ids& batch);
+  [[nodiscard]] std::vector<HeldDelivery> read_due_deliveries(const ClaimRequest& request,
+                                                              const InFlightDeliveries& under_way, std::size_t most,
+                                                              const Postponement& postponement,
+                                                              ClaimedDeliveries& claim);
+  [[nodiscard]] std::int32_t policy_attempt_limit();
+  Ids remove_undelivered(const Ids& queued, const std::vector<HeldDelivery>& held);
   void apply_ordering_change(const ClaimRequest& request, Tables::Front& front);
-  void hold_followers(std::vector<Held> rows);
-  [[nodiscard]] std::vector<Held> due_with_followers(const ClaimRequest& request, const std::vector<Held>& due,
-                                                     std::size_t most);
-  [[nodiscard]] std::unordered_map<Id, Id> blockers(const ClaimRequest& request, const std::vector<Held>& rows);
+  void hold_followers(std::vector<HeldDelivery> rows);
+  [[nodiscard]] std::vector<HeldDelivery> due_with_followers(const ClaimRequest& request,
+                                                             const std::vector<HeldDelivery>& due, std::size_t most);
+  [[nodiscard]] std::unordered_map<Id, Id> blocker_by_aggregate(const ClaimRequest& request,
+                                                                const std::vector<HeldDelivery>& rows);
   /// Deletes the deliveries, and makes due those that were behind the held ones.
-  void remove(const Ids& queued, const std::vector<Held>& held);
+  void remove(const Ids& queued, const std::vector<HeldDelivery>& held);
   /// Inserts or replaces the held rows, and deletes `from_queue`, those of them that were queued until now.
-  void hold(const std::vector<Held>& rows, const Ids& from_queue);
+  void hold(const std::vector<HeldDelivery>& rows, const Ids& from_queue);
   void unblock_next_held_deliveries(const std::set<Id>& aggregates);
 
   Transaction& txn_;
   Tables& tables_;
-  Id id_;
+  Id subscription_id_;
   /// This object has changed rows of its subscription.
   bool has_written_{false};
 };

@@ -82,10 +82,10 @@ auto parse_or_throw_corrupt(const std::string& what, Read read) {
 
 template <class Member, class Record>
 void visit_shared_state_fields(Member& member, Record& head) {
-  member("turn", head.turn);
-  member("revision", head.revision);
-  member("tail", head.tail);
-  member("ordered", head.ordered);
+  member("turn", head.write_txn_count);
+  member("revision", head.catalog_revision);
+  member("tail", head.fan_out_cursor);
+  member("ordered", head.is_ordered_by_default);
   member("latest", head.latest_clock_time);
   member("wrong_until", head.clock_wrong_until);
   member("corrected", head.clock_corrected_at);
@@ -97,7 +97,7 @@ void visit_definition_fields(Member& member, Record& definition, Texts& where, P
   member("created", definition.created);
   member("from", definition.start.from);
   member("from_time", definition.start.time);
-  member("newest", definition.newest);
+  member("newest", definition.legacy_last_event_id);
   member("tries", definition.probe_request_count);
   member("channels", one.wants.channels);
   member("topics", one.wants.topics);
@@ -126,15 +126,15 @@ void visit_definition_fields(Member& member, Record& definition, Texts& where, P
 
 template <class Member, class Record>
 void visit_progress_fields(Member& member, Record& progress) {
-  member("version", progress.version);
+  member("version", progress.last_lease_version);
   member("terms", progress.ordering_mode);
-  member("catch_up_to", progress.catch_up_to);
+  member("catch_up_to", progress.catch_up_end_id);
   member("caught", progress.catch_up_cursor);
   member("delivered", progress.delivered);
   member("cancelled", progress.cancelled);
   member("expired", progress.expired);
   member("lost", progress.lost);
-  member("last_delivery", progress.last_delivery);
+  member("last_delivery", progress.last_delivered_at);
   member("down_since", progress.down_since);
   member("failing_since", progress.failing_since);
   member("success_percent", progress.success_percent);
@@ -147,15 +147,15 @@ void visit_progress_fields(Member& member, Record& progress) {
   member("limit", progress.first_endpoint_limit.value);
   member("limit_endpoint", progress.first_endpoint_limit.endpoint);
   member("limit_reason", progress.first_endpoint_limit.reason);
-  member("attempts", progress.attempts);
+  member("attempts", progress.policy_attempt_limit);
   member("error_time", progress.error_time);
   member("error", progress.error);
-  member("arrived", progress.history[0].lines);
+  member("arrived", progress.history[0].unpaged_lines);
   member("arrived_page", progress.history[0].next_page);
-  member("arrived_oldest", progress.history[0].oldest);
-  member("failed", progress.history[1].lines);
+  member("arrived_oldest", progress.history[0].oldest_line_time);
+  member("failed", progress.history[1].unpaged_lines);
   member("failed_page", progress.history[1].next_page);
-  member("failed_oldest", progress.history[1].oldest);
+  member("failed_oldest", progress.history[1].oldest_line_time);
 }
 
 // The state is written with each batch, so its ids are kept short: each as its distance from the one before.
@@ -185,11 +185,11 @@ Ids delta_decode_ids(const std::string& text) {
 // what marks a lease as exclusive, and must stay missing when such a lease is written back.
 void write_lease(JsonRecordWriter& writer, const BatchLease& lease) {
   writer("owner", lease.owner);
-  writer("lease_version", lease.is_exclusive ? 0 : lease.version);
-  writer("leased", lease.time.since);
-  writer("lease_end", lease.time.until);
-  writer("batch", delta_encode_ids(lease.batch));
-  writer("given_up", delta_encode_ids(lease.given_up));
+  writer("lease_version", lease.covers_whole_subscription ? 0 : lease.version);
+  writer("leased", lease.period.since);
+  writer("lease_end", lease.period.until);
+  writer("batch", delta_encode_ids(lease.event_ids));
+  writer("given_up", delta_encode_ids(lease.given_up_event_ids));
 }
 
 void read_lease(const JsonRecordReader& reader, SubscriptionProgress& progress) {
@@ -199,14 +199,14 @@ void read_lease(const JsonRecordReader& reader, SubscriptionProgress& progress) 
   std::string batch;
   std::string given_up;
   reader("lease_version", lease.version);
-  reader("leased", lease.time.since);
-  reader("lease_end", lease.time.until);
+  reader("leased", lease.period.since);
+  reader("lease_end", lease.period.until);
   reader("batch", batch);
   reader("given_up", given_up);
-  lease.batch = delta_decode_ids(batch);
-  lease.given_up = delta_decode_ids(given_up);
-  lease.is_exclusive = lease.version == 0;
-  if (lease.is_exclusive) lease.version = progress.version;
+  lease.event_ids = delta_decode_ids(batch);
+  lease.given_up_event_ids = delta_decode_ids(given_up);
+  lease.covers_whole_subscription = lease.version == 0;
+  if (lease.covers_whole_subscription) lease.version = progress.last_lease_version;
   progress.leases.push_back(std::move(lease));
 }
 
@@ -253,17 +253,18 @@ Timestamp SharedSubscriptionState::age_start(Timestamp queued, Timestamp now) co
   return queued < kEarliestSetClock && now >= kEarliestSetClock ? now : queued;
 }
 
-bool Definition::may_receive_new_event(const Event& event) const noexcept {
-  return !newest || event.id > *newest || event.create_time > created || start_includes(event);
+bool SubscriptionDefinition::may_receive_new_event(const Event& event) const noexcept {
+  return !legacy_last_event_id || event.id > *legacy_last_event_id || event.create_time > created ||
+         start_includes(event);
 }
 
-bool Definition::start_includes(const Event& event) const noexcept {
+bool SubscriptionDefinition::start_includes(const Event& event) const noexcept {
   return start.from == SubscriptionStart::From::oldest ||
          (start.from == SubscriptionStart::From::time && event.create_time >= start.time);
 }
 
-Definition Definition::parse_or_pause(const Tables::Row& row) {
-  Definition definition{row.id, {row.name}};
+SubscriptionDefinition SubscriptionDefinition::parse_or_pause(const Tables::Row& row) {
+  SubscriptionDefinition definition{row.id, {row.name}};
   try {
     return parse_or_throw_corrupt("its definition", [&] {
       std::vector<std::string> where;
@@ -283,7 +284,7 @@ Definition Definition::parse_or_pause(const Tables::Row& row) {
   }
 }
 
-std::string Definition::text() const {
+std::string SubscriptionDefinition::text() const {
   std::vector<std::string> where;
   where.reserve(subscription.wants.members.size());
   for (const MemberMatch& one : subscription.wants.members) where.push_back(one.to_string());
@@ -313,7 +314,7 @@ void SubscriptionProgress::end_lease(const std::string& owner) {
 const BatchLease* SubscriptionProgress::earliest_ending_lease(Timestamp now) const noexcept {
   const BatchLease* first = nullptr;
   for (const BatchLease& lease : leases)
-    if (lease.time.holds_at(now) && (first == nullptr || lease.time.until < first->time.until)) first = &lease;
+    if (lease.period.holds_at(now) && (first == nullptr || lease.period.until < first->period.until)) first = &lease;
   return first;
 }
 
@@ -337,7 +338,7 @@ std::string SubscriptionProgress::text() const {
   JsonRecordWriter writer;
   visit_progress_fields(writer, *this);
   const auto last = std::max_element(leases.begin(), leases.end(), [](const BatchLease& a, const BatchLease& b) {
-    return a.time.until < b.time.until;
+    return a.period.until < b.period.until;
   });
   std::vector<std::string> others;
   for (auto lease = leases.begin(); lease != leases.end(); ++lease) {

@@ -38,18 +38,18 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
   Scan scan;
   for (bool more = true; more;) {
     Ids found;
-    more = scan_step(store, catalog, scan, found, first).more;
+    more = scan_step(store, catalog, scan, found, first).has_more;
     fan_out_event_ids(store, catalog, found, first);
   }
 }
 
 bool is_paused_or_down(Transaction& txn, Id subscription) {
-  const Definition* const definition = txn.catalog.find(subscription);
+  const SubscriptionDefinition* const definition = txn.catalog.find(subscription);
   const SubscriptionProgress* const progress = txn.progress(subscription);
   return definition != nullptr && progress != nullptr && (definition->subscription.paused || progress->down_since);
 }
 
-bool needs_upgrade(const Definition& definition) { return definition.newest.has_value(); }
+bool needs_upgrade(const SubscriptionDefinition& definition) { return definition.legacy_last_event_id.has_value(); }
 
 }  // namespace
 
@@ -80,7 +80,7 @@ bool DueScan::step(Transaction& txn, Ids& found) {
 bool DeliveryScan::step(Transaction& txn, Ids& found) {
   if (subscriptions_to_scan_.empty())
     for (const auto& [id, oldest] : txn.subscriptions_with_backlog()) subscriptions_to_scan_.push_back(id);
-  std::vector<Held> rows;
+  std::vector<HeldDelivery> rows;
   for (std::size_t asked = 0; !subscriptions_to_scan_.empty() && asked < kSubscriptionsPerScanStep && rows.empty();
        ++asked) {
     const Id id = subscriptions_to_scan_.back();
@@ -95,7 +95,7 @@ bool DeliveryScan::step(Transaction& txn, Ids& found) {
     if (is_scanning_queue_) subscriptions_to_scan_.pop_back();
     is_scanning_queue_ = !is_scanning_queue_;
   }
-  const Ids ids = events_of(rows);
+  const Ids ids = event_ids_of_rows(rows);
   EventCache cache(txn.tables, EventCache::ReadMode::offered_events);
   const std::vector<const Event*> events = cache.read(ids, 0);
   for (std::size_t at = 0; at < events.size(); ++at)
@@ -111,10 +111,10 @@ bool TableScan::step(Transaction& txn, Ids& found) {
   const Tables::Walk walk{kIdsPerTableScanStep, resume_after_id_};
   const Ids rows = tables.event_ids(walk);
   const Ids marked = tables.marked(walk);
-  const Ids& ids = is_scanning_marks_ ? marked : rows;
+  const Ids& ids = is_scanning_fan_out_records_ ? marked : rows;
   const bool differ = rows != marked;
-  have_ids_and_marks_differed_ = have_ids_and_marks_differed_ || differ;
-  if (differ && !ids.empty() && is_scanning_marks_) {
+  has_found_mismatch_ = has_found_mismatch_ || differ;
+  if (differ && !ids.empty() && is_scanning_fan_out_records_) {
     // The page of events may end before the page of marks, so the ids that it lacks are looked up to be sure.
     std::unordered_set<Id> orphans(ids.begin(), ids.end());
     for (const Id id : rows) orphans.erase(id);
@@ -128,8 +128,9 @@ bool TableScan::step(Transaction& txn, Ids& found) {
       found.push_back(event.id);
   }
   resume_after_id_ = ids.size() == kIdsPerTableScanStep ? std::optional(ids.back()) : std::nullopt;
-  if (!resume_after_id_) is_scanning_marks_ = std::exchange(have_ids_and_marks_differed_, false) && !is_scanning_marks_;
-  return resume_after_id_ || is_scanning_marks_;
+  if (!resume_after_id_)
+    is_scanning_fan_out_records_ = std::exchange(has_found_mismatch_, false) && !is_scanning_fan_out_records_;
+  return resume_after_id_ || is_scanning_fan_out_records_;
 }
 
 void fan_out_all(IEventRepository& store, Catalog& catalog) {
@@ -151,33 +152,34 @@ void record_existing_events(IEventRepository& store) {
 }
 
 // Earlier releases did not mark the existing events when a subscription was added, but stored the highest id as
-// Definition::newest. This marks them, and then removes `newest`. Relays of those releases marked the old events in the
-// order of their ids, so all are marked already if the newest one is.
+// SubscriptionDefinition::legacy_last_event_id. This marks them, and then removes `newest`. Relays of those releases
+// marked the old events in the order of their ids, so all are marked already if the newest one is.
 void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog) {
   if (std::none_of(catalog.all().begin(), catalog.all().end(), needs_upgrade)) return;
   bool are_marked = true;
   read_txn(store, catalog, [&](Transaction& txn) {
-    are_marked = std::all_of(catalog.all().begin(), catalog.all().end(), [&](const Definition& one) {
-      return !one.newest || txn.tables.unmarked(*one.newest, *one.newest, 1).empty();
+    are_marked = std::all_of(catalog.all().begin(), catalog.all().end(), [&](const SubscriptionDefinition& one) {
+      return !one.legacy_last_event_id ||
+             txn.tables.unmarked(*one.legacy_last_event_id, *one.legacy_last_event_id, 1).empty();
     });
   });
   if (!are_marked) scan_all<TableScan>(store, catalog);
   write_txn(store, catalog, [&](Transaction& txn) {
-    for (Definition one : catalog.all())
-      if (std::exchange(one.newest, std::nullopt)) txn.tables.define(one.id, one.text());
-    ++txn.head.revision;
-    txn.changed = true;
+    for (SubscriptionDefinition one : catalog.all())
+      if (std::exchange(one.legacy_last_event_id, std::nullopt)) txn.tables.define(one.id, one.text());
+    ++txn.shared_state.catalog_revision;
+    txn.has_written = true;
   });
 }
 
 Ids events_awaiting_fan_out(Transaction& txn) {
   constexpr std::size_t kMostSteps = kMaxAwaitingFanOut / kRowsPerScanStep;
-  Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMaxAwaitingFanOut}));
-  const Ids after_tail = txn.tables.event_ids({kMaxAwaitingFanOut, txn.head.tail});
+  Ids ids = event_ids_of_rows(txn.tables.queued(Tables::kChanged, {kMaxAwaitingFanOut}));
+  const Ids after_tail = txn.tables.event_ids({kMaxAwaitingFanOut, txn.shared_state.fan_out_cursor});
   ids.insert(ids.end(), after_tail.begin(), after_tail.end());
   PendingScan scan;
   for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
-  keep_first_distinct(ids, kMaxAwaitingFanOut, txn.by_id());
+  keep_first_distinct(ids, kMaxAwaitingFanOut, txn.queue_order());
   return ids;
 }
 

@@ -59,14 +59,14 @@ class TableScan {
   [[nodiscard]] bool has_next_page() const noexcept { return resume_after_id_.has_value(); }
 
  private:
-  bool is_scanning_marks_{false};
+  bool is_scanning_fan_out_records_{false};
   /// If ids and marks were the same throughout, no mark is without an event, and the walk over the marks is skipped.
-  bool have_ids_and_marks_differed_{false};
+  bool has_found_mismatch_{false};
   std::optional<Id> resume_after_id_;
 };
 
 struct ScanStep {
-  bool more{false};
+  bool has_more{false};
   /// The step found an id at or before the tail, which fan_out() would have missed.
   bool found_missed_event{false};
 };
@@ -79,8 +79,10 @@ ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& f
   Ids ids;
   ScanStep result;
   const auto step = [&](Transaction& txn) {
-    result.more = (next = scan).step(txn, ids = {});
-    const auto is_passed = [&](Id id) { return txn.head.tail && !txn.tables.is_before(*txn.head.tail, id); };
+    result.has_more = (next = scan).step(txn, ids = {});
+    const auto is_passed = [&](Id id) {
+      return txn.shared_state.fan_out_cursor && !txn.tables.is_before(*txn.shared_state.fan_out_cursor, id);
+    };
     result.found_missed_event = std::any_of(ids.begin(), ids.end(), is_passed);
   };
   read_txn(store, catalog, step, first);
@@ -93,8 +95,8 @@ ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& f
 void fan_out_all(IEventRepository& store, Catalog& catalog);
 /// Marks all events of a store that has no subscription yet, so that the first one can tell old events from new ones.
 void record_existing_events(IEventRepository& store);
-/// Marks the existing events for subscriptions that an earlier release has added (Definition::newest), if `catalog` has
-/// any.
+/// Marks the existing events for subscriptions that an earlier release has added (Definition::legacy_last_event_id), if
+/// `catalog` has any.
 void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog);
 
 /// Returns the events that may still need fan-out, as far as a bounded search finds them.

@@ -30,7 +30,7 @@ class SharedSlots {
 
   void take(std::size_t slots) noexcept { used_slots_ += slots; }
   /// Returns how many more events a subscription may claim that uses `own` slots.
-  [[nodiscard]] std::size_t room(std::size_t own) const noexcept {
+  [[nodiscard]] std::size_t claim_allowance(std::size_t own) const noexcept {
     constexpr std::size_t kParts = 16;
     const std::size_t free = total_slots_ - std::min(total_slots_, used_slots_);
     if (2 * free > total_slots_) return SIZE_MAX;

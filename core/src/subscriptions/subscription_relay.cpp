@@ -21,20 +21,13 @@
 namespace waybill::subscribed {
 namespace {
 
-constexpr Duration kPeriodicInterval = std::chrono::minutes{1};
+constexpr Duration kPeriodicTaskInterval = std::chrono::minutes{1};
 constexpr Duration kMaxScanPause = std::chrono::seconds{5};
 constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kMaxScanPause};
 constexpr Pacing kDueScanPacing{10, std::chrono::milliseconds{100}, kMaxScanPause};
 constexpr Pacing kPendingScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
 constexpr Pacing kDeliveryScanPacing{20, std::chrono::milliseconds{500}, kMaxScanPause};
 constexpr Pacing kTableScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
-
-std::function<double()> thread_safe_random(std::function<double()> random) {
-  return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
-    const std::lock_guard lock(*mutex);
-    return random();
-  };
-}
 
 }  // namespace
 }  // namespace waybill::subscribed
@@ -76,7 +69,7 @@ class SubscriptionRelay::Impl {
   }
 
  private:
-  [[nodiscard]] Duration time() const { return stopwatch_(); }
+  [[nodiscard]] Duration stopwatch_time() const { return stopwatch_(); }
   template <class Visit>
   void for_each_scan(Visit visit) {
     visit(due_scan_);
@@ -89,7 +82,8 @@ class SubscriptionRelay::Impl {
   bool write_with_heartbeat(const subscribed::TransactionBody& work);
   void update_outage_watch();
   void apply_gate_changes();
-  void follow(Transaction& txn);  // Adopts changed definitions, and notes whether another process has written.
+  // Adopts changed definitions, and notes whether another process has written.
+  void apply_definitions(Transaction& txn);
   void refresh_due_times(Transaction& txn);
   [[nodiscard]] bool collect_outcomes(bool all);
   [[nodiscard]] bool has_work_to_write(std::size_t room);
@@ -98,7 +92,7 @@ class SubscriptionRelay::Impl {
   void apply_lease_change(subscribed::LeaseChange& change, Step& step);
   void schedule_delivery(const std::shared_ptr<Dispatcher>& dispatcher, Step& step);
   void schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step);
-  void scan();
+  void step_scans_if_due();
   void expire_delivery_batch();
   void run_periodic_tasks();
   void set_next_due(Step& step, std::size_t room, Timestamp now);  // Says in `step` when the next step is needed.
@@ -114,8 +108,8 @@ class SubscriptionRelay::Impl {
   subscribed::Workers workers_{context_, open_leases_, expiry_};
   std::mutex mutex_;
   bool is_stopping_{false};  ///< The mutex guards this flag.
-  /// The workers know all changes up to this SharedSubscriptionState::turn, which counts write transactions.
-  std::optional<std::int64_t> last_seen_turn_;
+  /// The workers know all changes up to this SharedSubscriptionState::write_txn_count, which counts write transactions.
+  std::optional<std::int64_t> seen_write_txn_count_;
   bool has_subscriptions_{false};
   bool are_due_times_stale_{false};           ///< Others have written since the last refresh.
   bool has_more_to_fan_out_{false};           ///< fan_out() has more to do.
@@ -135,7 +129,7 @@ class SubscriptionRelay::Impl {
 void SubscriptionRelay::Impl::open() {
   for (const auto& [subscription, start] : context_.options.configured)
     subscribed::store_configured_subscription(store_, subscription, start, context_.log);
-  has_subscriptions_ = read_txn(store_, catalog_, [&](Transaction& txn) { follow(txn); });
+  has_subscriptions_ = read_txn(store_, catalog_, [&](Transaction& txn) { apply_definitions(txn); });
   update_outage_watch();
   for (auto& [id, worker] : workers_.all())
     if (worker.subscription().configured) worker.open(store_.now());
@@ -144,7 +138,7 @@ void SubscriptionRelay::Impl::open() {
 // If the store's clock was set back, the periodic tasks run at once, to restart the waits that now begin in the future.
 // If it was set forward, leases and ages are adjusted so that the jump does not count (docs/concepts/clocks.md).
 void SubscriptionRelay::Impl::handle_clock_step(Timestamp now) {
-  const ClockReading clock = clock_step_detector_.read(now, time());
+  const ClockReading clock = clock_step_detector_.read(now, stopwatch_time());
   if (clock.has_stepped_back()) {
     periodic_tasks_due_at_ = Duration::min();
     workers_.make_busy_workers_due();
@@ -155,7 +149,7 @@ void SubscriptionRelay::Impl::handle_clock_step(Timestamp now) {
 }
 
 bool SubscriptionRelay::Impl::is_heartbeat_due() const {
-  const auto is_due = [now = time()](const auto& one) { return now >= one.second->next_heartbeat_at; };
+  const auto is_due = [now = stopwatch_time()](const auto& one) { return now >= one.second->next_heartbeat_at; };
   return std::any_of(open_leases_.begin(), open_leases_.end(), is_due);
 }
 
@@ -165,26 +159,26 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Transaction
   const Duration length = context_.options.relay.claim.lease;
   std::optional<Duration> extended;
   const bool has_any = write_txn(store_, catalog_, [&](Transaction& txn) {
-    extended = is_heartbeat_due() ? std::optional(time()) : std::nullopt;
+    extended = is_heartbeat_due() ? std::optional(stopwatch_time()) : std::nullopt;
     subscribed::Ids leased;
     for (auto one = open_leases_.begin(); extended && one != open_leases_.end(); ++one) leased.push_back(one->first);
     txn.load_progress(leased);
     const std::string& owner = context_.options.relay.claim.owner;
     for (const Id id : leased)
       if (subscribed::is_lease_still_stored(txn.progress(id), *open_leases_.at(id), owner))
-        txn.edit_progress(id).find_or_add_lease(owner).time = Lease::starting(txn.now, length);
+        txn.edit_progress(id).find_or_add_lease(owner).period = Lease::starting(txn.now, length);
     work(txn);
   });
-  if (!has_any) extended = time();  // No subscription is left, and so no lease.
+  if (!has_any) extended = stopwatch_time();  // No subscription is left, and so no lease.
   for (const auto& [id, lease] : open_leases_)
     if (extended) lease->next_heartbeat_at = *extended + Lease::heartbeat_interval(length);
   return has_any;
 }
 
-void SubscriptionRelay::Impl::follow(Transaction& txn) {
-  are_due_times_stale_ = are_due_times_stale_ || last_seen_turn_ != txn.head.turn;
-  last_seen_turn_ = txn.head.turn;
-  workers_.follow(txn);
+void SubscriptionRelay::Impl::apply_definitions(Transaction& txn) {
+  are_due_times_stale_ = are_due_times_stale_ || seen_write_txn_count_ != txn.shared_state.write_txn_count;
+  seen_write_txn_count_ = txn.shared_state.write_txn_count;
+  workers_.apply_definitions(txn);
 }
 
 // Call it outside a transaction, because the watch calls the store while it holds its own lock.
@@ -225,8 +219,8 @@ bool SubscriptionRelay::Impl::collect_outcomes(bool all) {
   for (const auto& [id, lease] : open_leases_) {
     RouteWindow& window = lease->dispatcher->route_window();
     (void)window.check_slow_deliveries();
-    if (all || window.has_due_outcomes()) lease->collect(time());
-    has_any = has_any || !lease->done.settlements.empty();
+    if (all || window.has_due_outcomes()) lease->collect_outcomes(stopwatch_time());
+    has_any = has_any || !lease->pending_settlements.settlements.empty();
   }
   return has_any;
 }
@@ -235,7 +229,7 @@ bool SubscriptionRelay::Impl::collect_outcomes(bool all) {
 bool SubscriptionRelay::Impl::has_work_to_write(std::size_t room) {
   bool work = false;
   has_subscriptions_ = read_txn(store_, catalog_, [&](Transaction& txn) {
-    follow(txn);
+    apply_definitions(txn);
     refresh_due_times(txn);
     work = (room > 0 && workers_.can_claim_any(txn.now)) || subscribed::has_fan_out_work(txn);
   });
@@ -248,18 +242,18 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_
   handle_clock_step(begun);
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages are stored before outcomes, or a crash could leave a destination paused with no event left to probe it.
-  if (has_subscriptions_ && is_running && outages_.look(store_, time())) apply_gate_changes();
+  if (has_subscriptions_ && is_running && outages_.look(store_, stopwatch_time())) apply_gate_changes();
   if (has_subscriptions_ && !is_running) outages_.last_look(store_);
   if (is_running && has_subscriptions_) {
     run_periodic_tasks();
     expire_delivery_batch();
-    scan();
+    step_scans_if_due();
   }
   const std::function<bool()>& may_deliver = context_.options.relay.may_deliver;
   const bool is_held = may_deliver && !may_deliver();
   if (is_held) room = 0;
   Step step;
-  workers_.count_slots();
+  workers_.recount_used_slots();
   if (has_outcomes || (is_running && (has_more_to_fan_out_ || !ids_for_fan_out_.empty() || has_work_to_write(room)))) {
     (void)collect_outcomes(true);  // Those that are not due yet share the commit.
     ExchangeOutcome done;
@@ -283,26 +277,27 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_
 }
 
 void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, std::size_t room, bool is_running) {
-  follow(txn);
-  subscribed::Leases leases(txn, context_.options.relay, open_leases_, done);
+  apply_definitions(txn);
+  subscribed::LeaseUpdater leases(txn, context_.options.relay, open_leases_, done);
   leases.settle(!is_running);
-  for (const Id id : done.settled)
+  for (const Id id : done.settled_subscriptions)
     if (is_ahead(open_leases_.at(id)->claim.time, txn.now)) periodic_tasks_due_at_ = Duration::min();
   done.fan_out_ids_left = ids_for_fan_out_;
   if (is_running) {
     refresh_due_times(txn);
-    txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
+    txn.shared_state.is_ordered_by_default =
+        txn.shared_state.is_ordered_by_default || context_.options.relay.claim.ordering == Ordering::aggregate;
     done.has_more_to_fan_out = subscribed::fan_out(txn, done.fan_out_ids_left);
-    for (const std::set<Id>* ids : {&txn.given, &done.settled})
+    for (const std::set<Id>* ids : {&txn.subscriptions_with_new_work, &done.settled_subscriptions})
       for (const Id id : *ids) workers_.set_next_work_at(id, Timestamp{});  // These may have work at once.
     // The clock may have been set since handle_clock_step(), as while this transaction waited for its lock.
     if (room > 0)
       leases.claim(workers_.next_to_claim(done, txn.now), room, workers_.slots(),
-                   clock_step_detector_.read(txn.now, time()).unstepped);
+                   clock_step_detector_.read(txn.now, stopwatch_time()).unstepped);
   }
   done.has_more_to_fan_out = done.has_more_to_fan_out || txn.has_enqueued_changed_events;
   done.unmatched_event_count = txn.unmatched_event_count;
-  done.turn = txn.head.turn + (txn.changed ? 1 : 0);
+  done.write_txn_count = txn.shared_state.write_txn_count + (txn.has_written ? 1 : 0);
 }
 
 // Applies a committed transaction's results to the relay's own state, and counts them in the metrics.
@@ -310,41 +305,41 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
   for (const auto& [lease, place] : done.dead_lettered) {
-    const std::string_view name = lease->dispatcher->name_of(0);
-    const PendingSettlements::Origin& origin = lease->done.origins[place];
+    const std::string_view name = lease->dispatcher->route_name(0);
+    const PendingSettlements::EventInfo& origin = lease->pending_settlements.event_infos[place];
     telemetry.count("events_dead_total", {name, origin.event_type}, 1);
-    undelivered_log_.add_dead(name, origin.event_no, lease->done.settlements[place].reason);
+    undelivered_log_.add_dead(name, origin.event_no, lease->pending_settlements.settlements[place].reason);
   }
   result.dead = done.dead_lettered.size();
-  for (const auto& lease : done.recovered) {
+  for (const auto& lease : done.recovered_leases) {
     result.recovered += lease->claim.events.size();
     for (const Event& event : lease->claim.events)
-      telemetry.count("leases_recovered_total", {lease->dispatcher->name_of(0), event.event_type}, 1);
+      telemetry.count("leases_recovered_total", {lease->dispatcher->route_name(0), event.event_type}, 1);
   }
-  for (const OpenLease* lease : done.fenced) {
-    const std::size_t count = lease->done.settlements.size();
+  for (const OpenLease* lease : done.fenced_leases) {
+    const std::size_t count = lease->pending_settlements.settlements.size();
     result.fenced += count;
-    telemetry.count("events_fenced_total", {lease->dispatcher->name_of(0)}, count);
+    telemetry.count("events_fenced_total", {lease->dispatcher->route_name(0)}, count);
     if (context_.log)
-      context_.log(LogLevel::warning, std::string(lease->dispatcher->name_of(0)) + ": the lease was lost before " +
+      context_.log(LogLevel::warning, std::string(lease->dispatcher->route_name(0)) + ": the lease was lost before " +
                                           std::to_string(count) +
                                           " outcomes were recorded; they may be delivered again");
   }
   if (done.unmatched_event_count != 0) telemetry.count("events_unwanted_total", {}, done.unmatched_event_count);
   for (const auto& [id, lease] : open_leases_) {
-    if (has_subscriptions_ && !done.settled.contains(id)) continue;
-    add(result, lease->done.counts);
-    result.settled += lease->done.settlements.size();
-    lease->done = {.observer = std::move(lease->done.observer)};
+    if (has_subscriptions_ && !done.settled_subscriptions.contains(id)) continue;
+    add_step_counts(result, lease->pending_settlements.counts);
+    result.settled += lease->pending_settlements.settlements.size();
+    lease->pending_settlements = {.observer = std::move(lease->pending_settlements.observer)};
     lease->history = {};
   }
   for (const auto& [id, when] : done.next_work_at) workers_.set_next_work_at(id, when);
-  for (auto& [id, change] : done.changes) apply_lease_change(change, step);
+  for (auto& [id, change] : done.lease_changes) apply_lease_change(change, step);
   {
     const std::lock_guard lock(mutex_);
     std::erase_if(open_leases_, [](const auto& one) { return one.second->is_fully_settled(); });
   }
-  last_seen_turn_ = done.turn;
+  seen_write_txn_count_ = done.write_txn_count;
   has_more_to_fan_out_ = done.has_more_to_fan_out;
   ids_for_fan_out_ = std::move(done.fan_out_ids_left);
 }
@@ -353,10 +348,11 @@ void SubscriptionRelay::Impl::apply_lease_change(subscribed::LeaseChange& change
   OpenLease& lease = *change.lease;
   std::vector<Event> events = std::exchange(change.claim.events, {});
   invariant(change.version >= lease.version, "a lease's fencing token never falls");
-  invariant(change.claim.rows.size() == change.claim.held.size(), "a lease knows of each delivery whether it is held");
+  invariant(change.claim.rows.size() == change.claim.is_held.size(),
+            "a lease knows of each delivery whether it is held");
   invariant(events.empty() || !change.is_lost, "nothing is claimed under a lease that is lost");
-  if (checks_invariants() && !change.is_lost)
-    invariant(change.claim.rows.size() == lease.dispatcher->held() + events.size(),
+  if (are_invariant_checks_enabled() && !change.is_lost)
+    invariant(change.claim.rows.size() == lease.dispatcher->held_event_count() + events.size(),
               "a lease covers the deliveries in its window, and no others");
   lease.version = change.version;
   lease.claim = std::move(change.claim);
@@ -371,8 +367,9 @@ void SubscriptionRelay::Impl::apply_lease_change(subscribed::LeaseChange& change
   step.result.claimed += events.size();
   lease.claimed_at = change.claimed_at;
   lease.next_heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
-  const Timestamp now = lease.claim.time + (time() - lease.claimed_at);
-  if (lease.dispatcher->take(std::move(events), std::move(change.passes), now, lease.done))
+  const Timestamp now = lease.claim.time + (stopwatch_time() - lease.claimed_at);
+  if (lease.dispatcher->accept_claimed_events(std::move(events), std::move(change.passes), now,
+                                              lease.pending_settlements))
     schedule_delivery(lease.dispatcher, step);
 }
 
@@ -400,7 +397,7 @@ void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, boo
 
 // While fan_out() has enough work, scans take their longest pause, since they would mostly find events that it is about
 // to handle anyway.
-void SubscriptionRelay::Impl::scan() {
+void SubscriptionRelay::Impl::step_scans_if_due() {
   commit_count_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
     if (ids_for_fan_out_.empty() && (!has_more_to_fan_out_ || scan.is_overdue()))
@@ -409,20 +406,21 @@ void SubscriptionRelay::Impl::scan() {
 }
 
 void SubscriptionRelay::Impl::run_periodic_tasks() {
-  if (time() < periodic_tasks_due_at_) return;
-  periodic_tasks_due_at_ = time() + subscribed::kPeriodicInterval;
+  if (stopwatch_time() < periodic_tasks_due_at_) return;
+  periodic_tasks_due_at_ = stopwatch_time() + subscribed::kPeriodicTaskInterval;
   for (auto& [id, worker] : workers_.all()) worker.close_if_unused();
   subscribed::upgrade_old_subscriptions(store_, catalog_);
   expiry_.find_overdue(store_, catalog_);
   bool has_later_times = false;
   read_txn(store_, catalog_, [&](Transaction& txn) {
-    has_later_times = is_ahead(txn.head.latest_clock_time, txn.now) || is_behind(txn.now, txn.head.latest_clock_time);
+    has_later_times =
+        is_ahead(txn.shared_state.latest_clock_time, txn.now) || is_behind(txn.now, txn.shared_state.latest_clock_time);
   });
   if (!has_later_times) return;  // The rest restarts the waits of held deliveries after the clock was set back.
   write_with_heartbeat([&](Transaction& txn) {
     for (const auto& [id, when] : txn.tables.next_times())
       if (workers_.all().contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
-        txn.changed = true;
+        txn.has_written = true;
         workers_.set_next_work_at(id, Timestamp{});
       }
   });
@@ -440,18 +438,18 @@ void SubscriptionRelay::Impl::expire_delivery_batch() {
 
 void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timestamp now) {
   StepResult& result = step.result;
-  const Duration at = time();
+  const Duration at = stopwatch_time();
   const auto by_store_clock = [&](Duration due) { return now + (std::max(due, at) - at); };
   Timestamp next = by_store_clock(periodic_tasks_due_at_);
   if (are_due_times_stale_) next = std::min(next, now + refresh_pacer_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
   result.more = has_more_to_fan_out_ || expiry_.has_work();
-  workers_.count_slots();
+  workers_.recount_used_slots();
   for (const auto& [id, lease] : open_leases_) {
     lease->dispatcher->route_window().set_store_may_have_more(workers_.next_work_at(id) <= now);
     next = std::min(next, by_store_clock(lease->next_heartbeat_at));
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
-    result.more = result.more || !lease->done.settlements.empty();
+    result.more = result.more || !lease->pending_settlements.settlements.empty();
   }
   result.limited = are_due_times_stale_;  // `limited` keeps a drain from ending while work may still come.
   // If the next step follows at once, no time is needed, and finding it would cost more than the step.
@@ -468,7 +466,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   }
   step.work_due = next;  // Unlike `next_due`, it leaves out the scans.
   for_each_scan([&](const auto& scan) {
-    const std::optional<Duration> left = scan.left(commit_count_);
+    const std::optional<Duration> left = scan.time_until_step(commit_count_);
     if (left) next = std::min(next, now + *left);
     result.more = result.more || scan.is_unthrottled();
   });

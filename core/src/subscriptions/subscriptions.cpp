@@ -33,7 +33,7 @@ Catalog read_catalog_requiring(IEventRepository& store, std::string_view name) {
 void catch_up_all(IEventRepository& store, Catalog& catalog, std::string_view name) {
   bool more = true;
   const auto step = [&](Transaction& txn) {
-    const Definition* definition = catalog.find(name);
+    const SubscriptionDefinition* definition = catalog.find(name);
     more = definition != nullptr && catch_up(txn, *definition);
   };
   while (more && write_txn(store, catalog, step)) continue;
@@ -57,7 +57,7 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
     DeliveryPage found;
     std::size_t changed = 0;
     write_txn(store, catalog, [&](Transaction& txn) {
-      const Definition& definition = catalog.get(name);
+      const SubscriptionDefinition& definition = catalog.get(name);
       found = find_delivery_page(txn, definition, filter, page, coming);
       changed = change(txn, definition.id, event_ids_of(found.events));
     });
@@ -72,11 +72,11 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
 void erase_removed_subscription_rows(Tables& tables, Id subscription) {
   for (bool more = true; more;)
     tables.write([&] {
-      const Ids queued = events_of(tables.queued(subscription, {kDeliveriesPerTxn}));
-      const Ids held = events_of(tables.held(subscription, {kDeliveriesPerTxn}));
+      const Ids queued = event_ids_of_rows(tables.queued(subscription, {kDeliveriesPerTxn}));
+      const Ids held = event_ids_of_rows(tables.held(subscription, {kDeliveriesPerTxn}));
       const bool was_last = tables.head().empty();
       const Ids marked = was_last ? tables.marked({4 * kDeliveriesPerTxn}) : Ids{};
-      const Ids changed = was_last ? events_of(tables.queued(Tables::kChanged, {kDeliveriesPerTxn})) : Ids{};
+      const Ids changed = was_last ? event_ids_of_rows(tables.queued(Tables::kChanged, {kDeliveriesPerTxn})) : Ids{};
       tables.dequeue(subscription, queued);
       tables.erase_held(subscription, held);
       tables.erase_marks(marked);
@@ -96,14 +96,14 @@ std::vector<Subscription> Subscriptions::all() {
   subscribed::Catalog catalog;
   subscribed::read_catalog(store_, catalog);
   std::vector<Subscription> subscriptions;
-  for (const subscribed::Definition& one : catalog.all()) subscriptions.push_back(one.subscription);
+  for (const subscribed::SubscriptionDefinition& one : catalog.all()) subscriptions.push_back(one.subscription);
   return subscriptions;
 }
 
 std::optional<Subscription> Subscriptions::find(std::string_view name) {
   subscribed::Catalog catalog;
   subscribed::read_catalog(store_, catalog);
-  const subscribed::Definition* found = catalog.find(name);
+  const subscribed::SubscriptionDefinition* found = catalog.find(name);
   return found != nullptr ? std::optional(found->subscription) : std::nullopt;
 }
 
@@ -121,15 +121,16 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
   const auto insert = [&](Transaction& txn) {
     added = catalog.find(subscription.name) == nullptr;
     if (!added) return;
-    const Id id = txn.tables.insert({0, subscription.name, Definition{0, subscription, txn.now, start}.text()});
+    const Id id =
+        txn.tables.insert({0, subscription.name, SubscriptionDefinition{0, subscription, txn.now, start}.text()});
     SubscriptionProgress& progress = txn.edit_progress(id);
     // Until a store has a subscription, routes don't list the events that they claim as changed. So the first
     // subscription must always catch up.
     if (std::exchange(txn.has_no_subscriptions, false) || start.from != SubscriptionStart::From::now)
-      progress.catch_up_to = txn.head.tail.value_or(0);
+      progress.catch_up_end_id = txn.shared_state.fan_out_cursor.value_or(0);
     // Removing the last subscription erases the revision, which could then count up again to a value that a relay has
     // cached. Ids are never used twice, so a revision that is derived from the id is new.
-    txn.head.revision = std::max(txn.head.revision + 1, id << 32U);
+    txn.shared_state.catalog_revision = std::max(txn.shared_state.catalog_revision + 1, id << 32U);
   };
   write_txn(store_, catalog, insert, true);
   // If this is interrupted, relays finish the catching up.
@@ -148,10 +149,10 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
   Catalog catalog;
   bool found = false;
   write_txn(store_, catalog, [&](Transaction& txn) {
-    const Definition* before = catalog.find(name);
+    const SubscriptionDefinition* before = catalog.find(name);
     found = before != nullptr;
     if (!found) return;
-    Definition after = *before;
+    SubscriptionDefinition after = *before;
     edit(after.subscription);
     after.subscription.name = name;
     if (after.subscription == before->subscription) return;
@@ -167,13 +168,13 @@ bool Subscriptions::remove(std::string_view name) {
   Catalog catalog;
   std::optional<Id> removed;
   write_txn(store_, catalog, [&](Transaction& txn) {
-    const Definition* definition = catalog.find(name);
+    const SubscriptionDefinition* definition = catalog.find(name);
     removed.reset();
     if (definition == nullptr) return;
     txn.tables.erase(removed.emplace(definition->id));
     erase_history(txn.tables, definition->id);
-    ++txn.head.revision;
-    txn.changed = true;
+    ++txn.shared_state.catalog_revision;
+    txn.has_written = true;
     txn.has_no_subscriptions = catalog.all().size() == 1;
   });
   if (!removed) return false;
@@ -195,7 +196,7 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
   if (event.archived) return {};
   return collect_in_read_txn<Delivery>(store_, [&](Transaction& txn, std::vector<Delivery>& deliveries) {
     FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event.id, 1));
-    for (const Definition* one : possible_recipients(txn, std::span(&event, 1), marks)) {
+    for (const SubscriptionDefinition* one : possible_recipients(txn, std::span(&event, 1), marks)) {
       auto known = deliveries_for_events(txn, *one, std::span(&event, 1), marks);
       if (known.empty()) continue;
       Delivery& delivery = deliveries.emplace_back(known[event.id]);
@@ -235,7 +236,7 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
     page.after_id = events.back().id;
     std::erase_if(events, is_newer);
     write_txn(store_, catalog, [&](Transaction& txn) {
-      const Definition& definition = catalog.get(name);
+      const SubscriptionDefinition& definition = catalog.get(name);
       std::vector<Event> chosen = events;
       FanOutRecords marks = read_fan_out_records(txn.tables, event_ids_of(events));
       const auto deliveries = deliveries_for_events(txn, definition, events, marks);
@@ -255,8 +256,8 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
 std::size_t Subscriptions::requeue(std::string_view name, const EventFilter& filter) {
   using namespace subscribed;
   const auto retry_now = [](Transaction& txn, Id id, const Ids& events) {
-    const std::vector<Held> held = txn.tables.held_among(id, events);
-    Queue(txn, id).retry_now(held);
+    const std::vector<HeldDelivery> held = txn.tables.held_among(id, events);
+    DeliveryQueue(txn, id).retry_now(held);
     return held.size();
   };
   return change_deliveries(store_, name, filter, transition(Command::requeue).from, retry_now);
@@ -268,8 +269,8 @@ std::size_t Subscriptions::cancel(std::string_view name, const EventFilter& filt
   using namespace subscribed;
   const auto give_up = [&](Transaction& txn, Id id, const Ids& events) {
     const Ids queued = txn.tables.queued_among(id, events);
-    const std::vector<Held> held = txn.tables.held_among(id, events);
-    Queue(txn, id).give_up(queued, held, Recipients::Fate::cancelled, reason);
+    const std::vector<HeldDelivery> held = txn.tables.held_among(id, events);
+    DeliveryQueue(txn, id).give_up(queued, held, Recipients::Fate::cancelled, reason);
     return queued.size() + held.size();
   };
   return change_deliveries(store_, name, filter, transition(Command::cancel).from, give_up);

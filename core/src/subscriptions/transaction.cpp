@@ -13,10 +13,10 @@
 namespace waybill::subscribed {
 
 void Catalog::refresh(Tables& tables, const SharedSubscriptionState& head) {
-  if (revision_ == head.revision) return;
+  if (revision_ == head.catalog_revision) return;
   std::vector<Tables::Row> rows = tables.rows();
   std::sort(rows.begin(), rows.end(), [](const Tables::Row& a, const Tables::Row& b) { return a.name < b.name; });
-  std::vector<Definition> definitions;
+  std::vector<SubscriptionDefinition> definitions;
   std::unordered_map<Id, std::size_t> places;
   for (const Tables::Row& row : rows) {
     // Usually one definition among thousands has changed.
@@ -24,33 +24,35 @@ void Catalog::refresh(Tables& tables, const SharedSubscriptionState& head) {
     const bool is_same = known != index_by_id_.end() && stored_rows_[known->second].name == row.name &&
                          stored_rows_[known->second].definition == row.definition;
     places.emplace(row.id, definitions.size());
-    definitions.push_back(is_same ? definitions_[known->second] : Definition::parse_or_pause(row));
+    definitions.push_back(is_same ? definitions_[known->second] : SubscriptionDefinition::parse_or_pause(row));
   }
   definitions_ = std::move(definitions);
   stored_rows_ = std::move(rows);
   index_by_id_ = std::move(places);
-  revision_ = head.revision;
+  revision_ = head.catalog_revision;
   filters_.rebuild(definitions_);
-  needs_payloads_ = std::any_of(definitions_.begin(), definitions_.end(),
-                                [](const Definition& one) { return !one.subscription.wants.members.empty(); });
-  has_ordered_subscription_ = std::any_of(definitions_.begin(), definitions_.end(), [](const Definition& one) {
-    return one.subscription.order == Ordering::aggregate;
+  needs_payloads_ = std::any_of(definitions_.begin(), definitions_.end(), [](const SubscriptionDefinition& one) {
+    return !one.subscription.wants.members.empty();
   });
+  has_ordered_subscription_ =
+      std::any_of(definitions_.begin(), definitions_.end(),
+                  [](const SubscriptionDefinition& one) { return one.subscription.order == Ordering::aggregate; });
 }
 
-const Definition* Catalog::find(std::string_view name) const {
-  const auto found = std::partition_point(definitions_.begin(), definitions_.end(),
-                                          [&](const Definition& one) { return one.subscription.name < name; });
+const SubscriptionDefinition* Catalog::find(std::string_view name) const {
+  const auto found =
+      std::partition_point(definitions_.begin(), definitions_.end(),
+                           [&](const SubscriptionDefinition& one) { return one.subscription.name < name; });
   return found != definitions_.end() && found->subscription.name == name ? &*found : nullptr;
 }
 
-const Definition* Catalog::find(Id id) const {
+const SubscriptionDefinition* Catalog::find(Id id) const {
   const auto found = index_by_id_.find(id);
   return found != index_by_id_.end() ? &definitions_[found->second] : nullptr;
 }
 
-const Definition& Catalog::get(std::string_view name) const {
-  if (const Definition* found = find(name)) return *found;
+const SubscriptionDefinition& Catalog::get(std::string_view name) const {
+  if (const SubscriptionDefinition* found = find(name)) return *found;
   throw StorageError(ErrorCode::invalid, "there is no subscription '" + utf8::for_message(name) + "'");
 }
 
@@ -77,7 +79,7 @@ void Transaction::load_progress(Ids subscriptions) {
 void Transaction::load_all_progress() {
   Ids all;
   all.reserve(catalog.all().size());
-  for (const Definition& one : catalog.all()) all.push_back(one.id);
+  for (const SubscriptionDefinition& one : catalog.all()) all.push_back(one.id);
   load_progress(std::move(all));
 }
 
@@ -91,17 +93,17 @@ std::map<Id, Timestamp> Transaction::subscriptions_with_backlog() {
   return found;
 }
 
-void Transaction::save_definition(const Definition& definition) {
+void Transaction::save_definition(const SubscriptionDefinition& definition) {
   tables.define(definition.id, definition.text());
-  ++head.revision;
-  changed = true;
+  ++shared_state.catalog_revision;
+  has_written = true;
 }
 
 SubscriptionProgress& Transaction::edit_progress(Id subscription) {
   (void)progress(subscription);
   std::optional<SubscriptionProgress>& known = progresses[subscription];
   changed_progresses.insert(subscription);
-  changed = true;
+  has_written = true;
   return known ? *known : known.emplace();
 }
 
@@ -124,7 +126,8 @@ std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp 
   }
   catalog.refresh(tables, *head);
   head->observe_clock(now);
-  return Transaction{.tables = tables, .catalog = catalog, .head = *head, .now = now, .has_no_subscriptions = is_empty};
+  return Transaction{
+      .tables = tables, .catalog = catalog, .shared_state = *head, .now = now, .has_no_subscriptions = is_empty};
 }
 
 void save_progress(Transaction& txn) {
@@ -132,7 +135,7 @@ void save_progress(Transaction& txn) {
   for (const Id id : txn.changed_progresses) {
     const SubscriptionProgress& progress = txn.edit_progress(id);
     // Only set_state() can tell the store that a subscription is catching up, so that no past event may be removed.
-    if (progress.catch_up_to)
+    if (progress.catch_up_end_id)
       txn.tables.set_state(id, progress.text(), true);
     else
       states.emplace_back(id, progress.text());
@@ -166,10 +169,10 @@ bool write_txn(IEventRepository& store, Catalog& catalog, const TransactionBody&
     if (!opened) return;
     Transaction& txn = *opened;
     work(txn);
-    if (!txn.changed) return;
+    if (!txn.has_written) return;
     save_progress(txn);
-    ++txn.head.turn;
-    tables.set_head(txn.has_no_subscriptions ? std::string{} : txn.head.text());
+    ++txn.shared_state.write_txn_count;
+    tables.set_head(txn.has_no_subscriptions ? std::string{} : txn.shared_state.text());
   });
   return any;
 }

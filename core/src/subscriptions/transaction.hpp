@@ -12,16 +12,16 @@
 namespace waybill::subscribed {
 
 /// A cache of all subscriptions' definitions. Thread-compatible. Keep it from one transaction to the next: it reads the
-/// definitions again only when SharedSubscriptionState::revision has changed.
+/// definitions again only when SharedSubscriptionState::catalog_revision has changed.
 class Catalog {
  public:
   /// Reads the definitions if the revision has changed.
   void refresh(Tables& tables, const SharedSubscriptionState& head);
-  [[nodiscard]] const std::vector<Definition>& all() const noexcept { return definitions_; }
-  [[nodiscard]] const Definition* find(std::string_view name) const;
-  [[nodiscard]] const Definition* find(Id id) const;
+  [[nodiscard]] const std::vector<SubscriptionDefinition>& all() const noexcept { return definitions_; }
+  [[nodiscard]] const SubscriptionDefinition* find(std::string_view name) const;
+  [[nodiscard]] const SubscriptionDefinition* find(Id id) const;
   /// Throws StorageError `invalid` for an unknown name.
-  [[nodiscard]] const Definition& get(std::string_view name) const;
+  [[nodiscard]] const SubscriptionDefinition& get(std::string_view name) const;
   /// Returns whether any filter has a condition on the payload or the headers, so that fan-out must read payloads.
   [[nodiscard]] bool needs_payloads() const noexcept { return needs_payloads_; }
   /// Returns whether any subscription sets `order` to `aggregate` itself.
@@ -31,7 +31,7 @@ class Catalog {
 
  private:
   std::optional<std::int64_t> revision_;
-  std::vector<Definition> definitions_;  ///< They are sorted by name.
+  std::vector<SubscriptionDefinition> definitions_;  ///< They are sorted by name.
   bool needs_payloads_{false};
   bool has_ordered_subscription_{false};
   /// For each subscription's id, its index in definitions_.
@@ -46,16 +46,16 @@ class Catalog {
 struct Transaction {
   Tables& tables;
   Catalog& catalog;
-  SharedSubscriptionState head;
+  SharedSubscriptionState shared_state;
   Timestamp now;
-  bool changed{false};   ///< Code that writes must set it, so that the head is saved.
-  std::set<Id> given{};  ///< These subscriptions have been given something to deliver.
+  bool has_written{false};                     ///< Code that writes must set it, so that the head is saved.
+  std::set<Id> subscriptions_with_new_work{};  ///< These subscriptions have been given something to deliver.
   /// The number of new events that no subscription wanted.
   std::size_t unmatched_event_count{0};
   bool has_enqueued_changed_events{false};  ///< The list of changed events has grown, so fan_out() has work.
 
   /// Returns a comparison of event ids in the order of the queues.
-  [[nodiscard]] auto by_id() const {
+  [[nodiscard]] auto queue_order() const {
     return [&order = tables](Id a, Id b) { return order.is_before(a, b); };
   }
 
@@ -68,7 +68,7 @@ struct Transaction {
   /// Returns the subscriptions that may have unfinished deliveries, each with the time before which none was queued.
   [[nodiscard]] std::map<Id, Timestamp> subscriptions_with_backlog();
   /// Saves a changed definition, so that relays follow it.
-  void save_definition(const Definition& definition);
+  void save_definition(const SubscriptionDefinition& definition);
 
   std::map<Id, std::optional<SubscriptionProgress>> progresses{};
   std::set<Id> changed_progresses{};

@@ -39,11 +39,11 @@ std::size_t InFlightDeliveries::rows_to_read_for(std::size_t most) const {
 // Returns the first `most` of `rows` that are neither in flight nor known followers. `rows` is the head of the queue,
 // read with the limit of rows_to_read_for(). If even the longest read does not find enough, the followers are returned
 // in `followers_to_hold`, so that the claim moves them out of the queue.
-InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::vector<Tables::Queued> rows,
-                                                           std::size_t most) {
+InFlightDeliveries::QueueFront InFlightDeliveries::claimable_front(Tables& tables, std::vector<Tables::Queued> rows,
+                                                                   std::size_t most) {
   const std::size_t followers = followers_to_skip();
   const std::size_t asked = rows_to_read_for(most);
-  Front front{std::move(rows), false, std::nullopt};
+  QueueFront front{std::move(rows), false, std::nullopt};
   std::vector<Tables::Queued>& queued = front.queued;
   if (queued.size() == asked) front.last_read_id = queued.back().event;
   std::erase_if(queued, [&](const Tables::Queued& one) { return in_flight_events_.contains(one.event); });
@@ -81,12 +81,12 @@ void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables
     if (event != nullptr) known_aggregates_.emplace(event->id, aggregate_key(*event));
 }
 
-std::vector<Held> InFlightDeliveries::first_due(Tables& tables, Id subscription, Timestamp until,
-                                                std::size_t most) const {
-  const auto is_busy = [&](const Held& row) {
+std::vector<HeldDelivery> InFlightDeliveries::read_due_deliveries(Tables& tables, Id subscription, Timestamp until,
+                                                                  std::size_t most) const {
+  const auto is_busy = [&](const HeldDelivery& row) {
     return in_flight_events_.contains(row.event) || in_flight_aggregates_.contains(row.aggregate);
   };
-  std::vector<Held> due = tables.held_by_time(subscription, until, most);
+  std::vector<HeldDelivery> due = tables.held_by_time(subscription, until, most);
   if (std::none_of(due.begin(), due.end(), is_busy)) return due;
   if (due.size() == most) due = tables.held_by_time(subscription, until, most + in_flight_events_.size());
   std::erase_if(due, is_busy);
@@ -94,7 +94,7 @@ std::vector<Held> InFlightDeliveries::first_due(Tables& tables, Id subscription,
   return due;
 }
 
-bool InFlightDeliveries::must_wait(const Held& row) {
+bool InFlightDeliveries::must_wait(const HeldDelivery& row) {
   if (!in_flight_aggregates_.contains(row.aggregate)) return false;
   known_aggregates_[row.event] = row.aggregate;
   return true;

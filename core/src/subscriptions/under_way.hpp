@@ -22,12 +22,12 @@ using AggregateByEventId = std::unordered_map<Id, Id>;
 /// so that the claim can make them held.
 class InFlightDeliveries {
  public:
-  struct Front {
+  struct QueueFront {
     std::vector<Tables::Queued> queued;
     bool has_more;
     std::optional<Id> last_read_id;  ///< It is set if the queue goes on behind this event.
     /// Followers that must become held, because there are too many to see past them.
-    std::vector<Held> followers_to_hold{};
+    std::vector<HeldDelivery> followers_to_hold{};
   };
 
   InFlightDeliveries(Ordering ordering, AggregateByEventId& known) : ordering_(ordering), known_aggregates_(known) {}
@@ -37,11 +37,12 @@ class InFlightDeliveries {
   /// Returns how many rows of the queue must be read to find `most` deliveries that can go.
   [[nodiscard]] std::size_t rows_to_read_for(std::size_t most) const;
   /// Returns the first `most` of those rows that are not known to be under way, or to follow a delivery that is.
-  [[nodiscard]] Front first_queued(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most);
+  [[nodiscard]] QueueFront claimable_front(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most);
   /// Like ISubscriptionTables::held_by_time(), but leaves out deliveries that are in flight or follow one that is.
-  [[nodiscard]] std::vector<Held> first_due(Tables& tables, Id subscription, Timestamp until, std::size_t most) const;
+  [[nodiscard]] std::vector<HeldDelivery> read_due_deliveries(Tables& tables, Id subscription, Timestamp until,
+                                                              std::size_t most) const;
   /// Returns true, and remembers it, if the delivery follows one that is under way.
-  [[nodiscard]] bool must_wait(const Held& row);
+  [[nodiscard]] bool must_wait(const HeldDelivery& row);
 
  private:
   [[nodiscard]] std::size_t followers_to_skip() const;

@@ -7,6 +7,7 @@
 #include "worker.hpp"
 
 #include <algorithm>
+#include <mutex>
 #include <utility>
 
 #include "transaction.hpp"
@@ -27,11 +28,11 @@ bool has_failed_deliveries(IEventRepository& store, Id subscription, const Failu
   bool may_have = false;
   Catalog catalog;
   read_txn(store, catalog, [&](Transaction& txn) {
-    std::vector<Held> rows = txn.tables.held(subscription, {kSample});
+    std::vector<HeldDelivery> rows = txn.tables.held(subscription, {kSample});
     may_have = rows.size() == kSample;
     if (may_have) return;
-    std::erase_if(rows, [&](const Held& row) { return !has_begun(row) || (row.dead && !counts_dead); });
-    for (const Event& event : read_events_by_ids(txn.tables, {}, events_of(rows), false))
+    std::erase_if(rows, [&](const HeldDelivery& row) { return !was_attempted(row) || (row.dead && !counts_dead); });
+    for (const Event& event : read_events_by_ids(txn.tables, {}, event_ids_of_rows(rows), false))
       may_have = may_have || unit.has(event);
   });
   return may_have;
@@ -46,6 +47,13 @@ Subscription without_secrets(Subscription subscription) {
 }
 
 }  // namespace
+
+std::function<double()> thread_safe_random(std::function<double()> random) {
+  return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
+    const std::lock_guard lock(*mutex);
+    return random();
+  };
+}
 
 void store_configured_subscription(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
                                    const LogSink& log) {
@@ -76,7 +84,7 @@ Worker::~Worker() {
 // Adopts the stored definition, or for one of this relay's configured subscriptions its own, which has the secrets. Any
 // change other than a pause replaces the gate and the dispatcher. Resuming the subscription, or an operator's request
 // for a probe (`is_tried`), ends the gate's waits. Returns whether deliveries that had to wait may go now.
-bool Worker::follow(const Definition& definition, Timestamp now) {
+bool Worker::apply_definition(const SubscriptionDefinition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
   subscription_id_ = definition.id;
   const bool is_tried =

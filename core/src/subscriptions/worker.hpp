@@ -17,6 +17,9 @@ struct WorkerContext {
   LogSink log;
 };
 
+/// Returns a function that calls `random` under a lock, as WorkerContext needs it.
+[[nodiscard]] std::function<double()> thread_safe_random(std::function<double()> random);
+
 /// A relay's state for one subscription: its gate, its dispatcher, and the time at which it next has work. A worker has
 /// no thread. It is confined to the relay's thread, but lends its dispatcher to one delivering thread at a time.
 class Worker {
@@ -29,7 +32,7 @@ class Worker {
 
   /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed. Returns whether
   /// deliveries that had to wait may go now.
-  [[nodiscard]] bool follow(const Definition& definition, Timestamp now);
+  [[nodiscard]] bool apply_definition(const SubscriptionDefinition& definition, Timestamp now);
   /// Opens the destination now and not at the first delivery. Throws as SubscriptionOptions::open does.
   void open(Timestamp now);
   /// Closes the destination if it was not used since the last call, unless it is from the configuration.
@@ -52,14 +55,14 @@ class Worker {
 
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp next_work_at{kNoWork};  ///< A claim before this time would find nothing.
-  std::uint64_t turn{0};            ///< It counts the claims for this subscription; see Queue::ClaimRound.
-  /// SharedSubscriptionState::turn, the count of write transactions, at its last claim. The worker that has waited
-  /// longest goes first.
-  std::int64_t last_claim_turn{0};
+  std::uint64_t claim_count{0};     ///< It counts the claims for this subscription; see Queue::ClaimRound.
+  /// SharedSubscriptionState::write_txn_count, the count of write transactions, at its last claim. The worker that has
+  /// waited longest goes first.
+  std::int64_t last_claim_txn_number{0};
   /// Its last claim met held deliveries or an expired lease, which need SQL statements for this subscription alone.
   bool needs_unbatched_claim{false};
   /// The aggregates of queued deliveries, which InFlightDeliveries caches here from one claim to the next.
-  AggregateByEventId aggregates{};
+  AggregateByEventId aggregate_cache{};
   /// The last claim had Claim::has_deferred_deliveries, so the next one examines a full batch even if the window has
   /// less room.
   bool examines_full_batch{false};
@@ -74,7 +77,7 @@ class Worker {
   Id subscription_id_{0};
   bool is_served_by_this_relay_{false};
   bool was_used_since_check_{false};
-  std::uint64_t seen_probe_request_count_{0};  ///< Definition::probe_request_count as last seen.
+  std::uint64_t seen_probe_request_count_{0};  ///< SubscriptionDefinition::probe_request_count as last seen.
   /// The number of secrets with which the dispatcher signs.
   std::size_t signing_secret_count_{0};
   std::shared_ptr<Gate> gate_;

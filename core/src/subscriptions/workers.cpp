@@ -12,12 +12,12 @@
 
 namespace waybill::subscribed {
 
-void Workers::follow(Transaction& txn) {
-  if (std::exchange(revision_, txn.head.revision) != txn.head.revision) {
+void Workers::apply_definitions(Transaction& txn) {
+  if (std::exchange(catalog_revision_, txn.shared_state.catalog_revision) != txn.shared_state.catalog_revision) {
     std::vector<OutageWatch::Destination> destinations;
-    for (const Definition& one : txn.catalog.all()) {
+    for (const SubscriptionDefinition& one : txn.catalog.all()) {
       Worker& worker = workers_by_id_.try_emplace(one.id, context_).first->second;
-      if (worker.follow(one, txn.now)) ids_to_check_for_work_.push_back(one.id);
+      if (worker.apply_definition(one, txn.now)) ids_to_check_for_work_.push_back(one.id);
       destinations.push_back(worker.destination());
     }
     const auto is_removed = [&](const auto& one) { return txn.catalog.find(one.first) == nullptr; };
@@ -30,7 +30,7 @@ void Workers::follow(Transaction& txn) {
   txn.load_progress(ids_to_check_for_work_);
   for (const Id id : ids_to_check_for_work_)
     if (const SubscriptionProgress* progress = txn.progress(id);
-        subscriptions_with_backlog.contains(id) || (progress != nullptr && progress->catch_up_to))
+        subscriptions_with_backlog.contains(id) || (progress != nullptr && progress->catch_up_end_id))
       set_next_work_at(id, Timestamp{});
   ids_to_check_for_work_.clear();
 }
@@ -42,7 +42,7 @@ std::optional<std::vector<OutageWatch::Destination>> Workers::take_destinations(
 void Workers::clear() {
   workers_with_work_.clear();
   workers_by_id_.clear();
-  revision_.reset();
+  catalog_revision_.reset();
 }
 
 Timestamp Workers::next_work_at(Id id) const {
@@ -64,19 +64,20 @@ void Workers::make_busy_workers_due() {
   for (auto& [id, worker] : workers_with_work_) worker->next_work_at = Timestamp{};
 }
 
-void Workers::count_slots() {
+void Workers::recount_used_slots() {
   slots_ = SharedSlots(max_shared_connections_);
   for (const auto& [id, lease] : open_leases_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
 }
 
 // The deliveries under a lost lease, or under an earlier definition, must end before new ones begin.
 bool Workers::has_room(Id id, const Worker& worker) const {
-  const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.room(own) > 0; };
+  const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.claim_allowance(own) > 0; };
   const auto open = open_leases_.find(id);
   if (open == open_leases_.end()) return has_slots(0);
   Dispatcher& dispatcher = *open->second->dispatcher;
-  if (open->second->is_lost || !worker.is_current_dispatcher(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
-  return dispatcher.route_window().room().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
+  if (open->second->is_lost || !worker.is_current_dispatcher(dispatcher))
+    return dispatcher.held_event_count() == 0 && has_slots(0);
+  return dispatcher.route_window().claim_capacity().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
 }
 
 bool Workers::can_claim(Id id, const Worker& worker, Timestamp now) const {
@@ -90,21 +91,21 @@ bool Workers::can_claim_any(Timestamp now) const {
 }
 
 // The subscriptions take turns, so one with a backlog gets no more claims than one with a single event.
-std::vector<Leases::DueSubscription> Workers::next_to_claim(const ExchangeOutcome& done, Timestamp now) const {
-  using DueSubscription = Leases::DueSubscription;
+std::vector<LeaseUpdater::DueSubscription> Workers::next_to_claim(const ExchangeOutcome& done, Timestamp now) const {
+  using DueSubscription = LeaseUpdater::DueSubscription;
   std::vector<DueSubscription> due;
   for (const auto& [id, worker] : workers_with_work_)
     if (worker->next_work_at <= now) due.push_back({id, worker});
   std::stable_sort(due.begin(), due.end(), [](const DueSubscription& a, const DueSubscription& b) {
-    return a.worker->last_claim_turn < b.worker->last_claim_turn;
+    return a.worker->last_claim_txn_number < b.worker->last_claim_txn_number;
   });
   std::vector<DueSubscription> chosen;
   std::size_t separate_count = 0;
   for (auto one = due.begin(); one != due.end() && chosen.size() < kMaxClaimsPerTxn; ++one) {
     if (one->worker->needs_unbatched_claim && separate_count == kMaxUnbatchedClaims) continue;
     const auto open = open_leases_.find(one->id);
-    const bool is_unsettled =
-        open != open_leases_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
+    const bool is_unsettled = open != open_leases_.end() && !open->second->pending_settlements.settlements.empty() &&
+                              !done.settled_subscriptions.contains(one->id);
     if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
     separate_count += one->worker->needs_unbatched_claim ? 1 : 0;
     chosen.push_back(*one);

@@ -18,7 +18,7 @@ class Workers {
       : context_(context), open_leases_(open), expiry_(expiry) {}
 
   /// Adopts the transaction's definitions, and finds out which of the changed subscriptions have work.
-  void follow(Transaction& txn);
+  void apply_definitions(Transaction& txn);
   /// Returns all destinations, once after each change of a definition.
   [[nodiscard]] std::optional<std::vector<OutageWatch::Destination>> take_destinations();
   /// Call it when the store has no subscription any more.
@@ -35,14 +35,15 @@ class Workers {
 
   /// Counts the slots, the connections shared by all webhooks, that the open leases use now. The methods below go by
   /// that count.
-  void count_slots();
+  void recount_used_slots();
   [[nodiscard]] const SharedSlots& slots() const noexcept { return slots_; }
   /// Returns whether the subscription's window, and its share of the slots, take more events.
   [[nodiscard]] bool has_room(Id id, const Worker& worker) const;
   [[nodiscard]] bool can_claim_any(Timestamp now) const;
   /// Returns the subscriptions that a transaction should claim for, the longest waiting first. `done` is what it has
   /// settled so far.
-  [[nodiscard]] std::vector<Leases::DueSubscription> next_to_claim(const ExchangeOutcome& done, Timestamp now) const;
+  [[nodiscard]] std::vector<LeaseUpdater::DueSubscription> next_to_claim(const ExchangeOutcome& done,
+                                                                         Timestamp now) const;
 
  private:
   [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
@@ -50,8 +51,8 @@ class Workers {
   const WorkerContext& context_;
   const OpenLeases& open_leases_;
   const DeliveryExpirer& expiry_;
-  /// The SharedSubscriptionState::revision from whose definitions the workers were made.
-  std::optional<std::int64_t> revision_;
+  /// The SharedSubscriptionState::catalog_revision from whose definitions the workers were made.
+  std::optional<std::int64_t> catalog_revision_;
   std::map<Id, Worker> workers_by_id_;
   std::map<Id, Worker*> workers_with_work_;
   Ids ids_to_check_for_work_;  ///< These are new, changed or resumed, and the store has yet to say if they have work.

@@ -81,7 +81,7 @@ bool Connection::has_write_once_event(std::span<const Settlement> settlements) c
 // A usual claim sees only the rows. It is not safe while some rows say pending although their events are delivered or
 // in flight, because it would take those events again.
 bool Connection::is_store_claim_safe(const ClaimRequest& request) const {
-  return !active_work_.unwritten.oldest() &&
+  return !active_work_.unwritten.oldest_delivery_time() &&
          std::none_of(active_work_.in_flight_events.begin(), active_work_.in_flight_events.end(), [&](const auto& one) {
            const EventKeys& keys = one.second.keys;
            return one.second.is_unclaimed() && accepts(request.routes, keys.publish_channel, keys.topic);
@@ -121,7 +121,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
     if (!must_claim_rows(time) || request.partitions.bits == 0 || !is_store_claim_safe(request)) return std::nullopt;
     std::vector needed(route + 1, Partitions{0});
     needed[route] = request.partitions;
-    restriction = shared_->fenced(Scope::all, std::move(needed));
+    restriction = shared_->fenced_restriction(Scope::all, std::move(needed));
   }
   request.restriction = &restriction;
   // While the claim runs it may take any new event of these routes, so other workers must not choose those.
@@ -181,7 +181,7 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   if (took_retry_or_delayed_last_) return timed;
 
   bool has_read_store = is_timed_turn && request.partitions.bits != 0;
-  ClaimResult result = choose(request, listed, has_read_store);
+  ClaimResult result = choose_new_events(request, listed, has_read_store);
   locked.lock();
   const bool has_timed = shared_->queue.first_due().has_value();
   if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseCheckInterval);
@@ -226,7 +226,7 @@ ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
 // Takes new events from the queue and registers them as in flight. The claim is applied only to the copies in memory,
 // so the returned events look claimed and have tokens, but their rows are unchanged. `listed` are the partitions that
 // the queue's list must cover. `has_read_store` is set if that list was read anew.
-ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, bool& has_read_store) {
+ClaimResult Connection::choose_new_events(const ClaimRequest& request, Partitions listed, bool& has_read_store) {
   ClaimResult result;
   auto locked = lock();
   const std::size_t route = shared_->route_of(request);
@@ -237,7 +237,7 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
   if (std::exchange(seen_full_scan_count_, request.full_scan) != request.full_scan) shared_->queue.discard_list();
   ChosenEvents choice = must_claim_rows(time) ? ChosenEvents{.should_wait = true}
                                               : shared_->queue.choose(*inner_, request, listed, active_work_, time);
-  has_read_store = has_read_store || choice.listed;
+  has_read_store = has_read_store || choice.has_refreshed_list;
   if (choice.head_of_line_blocked) shared_->head_of_line_blocked_at = head_of_line_blocked_at_ = time;
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
   for (Event& event : choice.events) {
@@ -248,12 +248,12 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
                                           InFlightEvent{EventKeys(event), route, token_of(event), completion, this});
   }
   result.events = std::move(choice.events);
-  result.more = choice.more;
+  result.more = choice.may_have_more;
   result.limited = choice.should_wait;
   if (choice.should_wait)
     result.rescan_in = choice.waits_for_own_deliveries ? kHiddenEventSearchInterval : kRetryChoiceInterval;
-  shared_->has_backlog =
-      result.events.size() == request.limit || choice.more || (choice.should_wait && !choice.head_of_line_blocked);
+  shared_->has_backlog = result.events.size() == request.limit || choice.may_have_more ||
+                         (choice.should_wait && !choice.head_of_line_blocked);
   shared_->record_claim(request, result, time);
   if (result.events.empty()) return result;
   // The previous holder of the partitions may have been crashed by one of these events. Such an event must use up its
@@ -278,14 +278,14 @@ void Connection::claim_rows_of_chosen_events(const ClaimRequest& request, ClaimR
     std::vector<Settlement> behind_gaps;
     for (const std::int64_t id : ids) {
       InFlightEvent& flight = active_work_.in_flight_events.at(id);
-      if (flight.claimed) {
-        flight.token = *flight.claimed;
+      if (flight.claim_token) {
+        flight.token = *flight.claim_token;
         flight.is_row_replaced = false;
-        if (request.ordering == Ordering::aggregate && gaps.contains(flight.keys.aggregate))
+        if (request.ordering == Ordering::aggregate && gaps.contains(flight.keys.aggregate_key))
           behind_gaps.push_back({flight.token, Command::release, std::nullopt, {}});
         continue;
       }
-      gaps.emplace(flight.keys.aggregate, id);
+      gaps.emplace(flight.keys.aggregate_key, id);
       shared_->queue.give_back(id, flight.keys);
       active_work_.in_flight_events.erase(id);
     }
@@ -328,7 +328,7 @@ ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const st
     chosen.emplace(id, flight.keys);
     needed[flight.route].bits |= flight.keys.partition().bits;
   }
-  ClaimRestriction restriction = shared_->fenced(Scope::listed, std::move(needed));
+  ClaimRestriction restriction = shared_->fenced_restriction(Scope::listed, std::move(needed));
   locked.unlock();
   // A row's id may have been reused since the choice. The new event could belong to another relay, or have to wait for
   // other events, so the row is taken only if its keys are unchanged.
@@ -347,7 +347,7 @@ ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const st
     InFlightEvent& flight = found->second;
     // The row was replaced if it differs from the one that was chosen. A fingerprint is a hash of the event number and
     // the row's version, which this claim has raised by one.
-    flight.claimed = token_of(event);
+    flight.claim_token = token_of(event);
     flight.is_row_replaced =
         flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);
   }

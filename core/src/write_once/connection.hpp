@@ -56,7 +56,7 @@ class Connection final : public ForwardingRepository {
   std::optional<ExchangeResult> exchange_via_store(std::span<const Settlement> settlements, ClaimRequest request);
   ClaimResult claim_in_held_partitions(ClaimRequest request);
   ClaimResult claim_retries_and_delayed(ClaimRequest request);
-  ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_read_store);
+  ClaimResult choose_new_events(const ClaimRequest& request, Partitions listed, bool& has_read_store);
   void claim_rows_of_chosen_events(const ClaimRequest& request, ClaimResult& result);
   ClaimResult claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner);
   void remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time);
@@ -88,7 +88,7 @@ class Connection final : public ForwardingRepository {
   const WriteOnce write_once_;
   WriteOnce::Shared* const shared_{&write_once_.shared()};
   IWriteOnceTable& table_{*inner_->write_once_table()};
-  ActiveWork& active_work_{shared_->active_work};
+  UnrecordedWork& active_work_{shared_->active_work};
   /// The default is 0 for a store in a file, where writing the rows costs little more than writing a record.
   const std::size_t max_unwritten_rows_{
       shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kDefaultMaxUnwrittenRows : 0)};

@@ -141,7 +141,7 @@ DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRec
 
 /// Marks the rows as succeeded. A status of `fenced` means that somebody has changed the row since it was read. If that
 /// was a cancel, the event is added to the list of late cancels, since it has been delivered all the same.
-CompletionResult complete(IEventRepository& store, std::span<const Completion> events, bool purge) {
+CompletionResult mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events, bool purge) {
   std::vector<SettleStatus> statuses = store.write_once_table()->complete(events, purge);
   std::vector<Completion> fenced;
   for (std::size_t at = 0; at < events.size(); ++at)
@@ -156,8 +156,8 @@ RowWriteResult write_rows_of_records(IEventRepository& store, std::span<const De
                                      bool purge) {
   DeliveryRecord all;
   for (const DeliveryRecord* record : records) all.insert(all.end(), record->begin(), record->end());
-  const auto [statuses, changed] = complete(store, all, purge);
-  RowWriteResult written{.changed = changed};
+  const auto [statuses, changed] = mark_rows_succeeded(store, all, purge);
+  RowWriteResult written{.rows_changed_by_others = changed};
   std::vector<std::string> ended;
   auto status = statuses.begin();
   for (const DeliveryRecord* record : records) {
@@ -167,7 +167,7 @@ RowWriteResult write_rows_of_records(IEventRepository& store, std::span<const De
     if (left.size() != record->size()) ended.push_back(name_of(*record));
     if (left.empty()) continue;
     if (left.size() != record->size()) save_records(store, {&left, 1});
-    written.locked.push_back(std::move(left));
+    written.locked_records.push_back(std::move(left));
   }
   if (!ended.empty()) store.write_once_table()->erase_notes(ended);
   return written;
@@ -180,7 +180,7 @@ namespace waybill {
 Unwritten count_unwritten(IEventRepository& store) {
   Unwritten unwritten;
   for (const write_once::DeliveryRecordName& name : write_once::record_names(store)) {
-    unwritten.events += name.events;
+    unwritten.events += name.event_count;
     if (!unwritten.oldest) unwritten.oldest = name.first.time;
   }
   return unwritten;
@@ -222,7 +222,7 @@ std::size_t write_recorded(IEventRepository& store, const std::function<bool()>&
       rows += loaded.emplace_back(write_once::read_or_discard_record(store, *next)).size();
       if (!loaded.back().empty()) step.push_back(&loaded.back());
     }
-    if (!step.empty()) locked += write_once::write_rows_of_records(store, step, false).locked.size();
+    if (!step.empty()) locked += write_once::write_rows_of_records(store, step, false).locked_records.size();
   }
   return locked + static_cast<std::size_t>(names.end() - next);
 }

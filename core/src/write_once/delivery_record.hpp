@@ -25,7 +25,7 @@ using DeliveryRecord = std::vector<Completion>;
 struct DeliveryRecordName {
   std::string text;
   Position first;
-  std::uint64_t events{0};
+  std::uint64_t event_count{0};
 };
 
 /// One transaction updates about this many of the rows that records name.
@@ -46,17 +46,18 @@ void save_records(IEventRepository& store, std::span<const DeliveryRecord> recor
 struct CompletionResult {
   std::vector<SettleStatus> statuses{};
   /// The number of statuses that are `fenced`, because others have changed the row.
-  std::size_t changed{0};
+  std::size_t rows_changed_by_others{0};
 };
 /// Marks the events' rows as succeeded with IWriteOnceTable::complete(), and lists those that were cancelled meanwhile
 /// as late cancels.
-[[nodiscard]] CompletionResult complete(IEventRepository& store, std::span<const Completion> events, bool purge);
+[[nodiscard]] CompletionResult mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events,
+                                                   bool purge);
 
 struct RowWriteResult {
   /// The parts of the records that remain unwritten, because other transactions have locked their rows.
-  std::vector<DeliveryRecord> locked{};
+  std::vector<DeliveryRecord> locked_records{};
   /// The number of rows that others had changed or removed since the delivery.
-  std::size_t changed{0};
+  std::size_t rows_changed_by_others{0};
 };
 /// Marks the rows of the records as succeeded, and then erases the records. Events whose rows are locked are kept in
 /// shorter records.

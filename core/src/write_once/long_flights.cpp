@@ -16,7 +16,7 @@ void Connection::claim_in_flight_rows(Duration least_age) {
   if (active_work_.in_flight_events.empty()) return;
   const Timestamp time = now();
   for (const auto& [id, flight] : active_work_.in_flight_events)
-    if (flight.worker == this && flight.is_unclaimed() && !flight.is_partition_lost &&
+    if (flight.connection == this && flight.is_unclaimed() && !flight.is_partition_lost &&
         !is_recent(flight.completion.sent, time, least_age))
       by_owner[flight.token.owner].push_back(id);
   locked.unlock();
@@ -36,9 +36,9 @@ void Connection::inspect_unclaimed_rows(std::span<const std::int64_t> ids) {
     const std::vector<Event> rows = table_.read_unclaimed({&id, 1}, 0).events;
     const Event* row = !rows.empty() && EventKeys(rows.front()) == flight.keys ? &rows.front() : nullptr;
     if (row != nullptr && row->publish_status == Status::in_progress && token_of(*row) == flight.token)
-      flight.claimed = flight.token;  // The answer to an earlier claim was lost.
+      flight.claim_token = flight.token;  // The answer to an earlier claim was lost.
     else
-      flight.gone = row == nullptr || !is_new_event(*row);
+      flight.is_no_longer_new = row == nullptr || !is_new_event(*row);
   }
 }
 
@@ -48,7 +48,7 @@ void Connection::report_cancelled_in_flight() {
   std::vector<Completion> events;
   auto locked = lock();
   for (const auto& [id, flight] : active_work_.in_flight_events)
-    if (flight.worker == this && flight.gone && !flight.cancel_reported &&
+    if (flight.connection == this && flight.is_no_longer_new && !flight.cancel_reported &&
         !is_recent(flight.completion.sent, now(), kSlowDeliveryAge))
       events.push_back(flight.completion);
   locked.unlock();

@@ -3,7 +3,7 @@
 // progress), which later events of their aggregates must wait for. Each "choice" then takes the next batch from that
 // list, and skips the events that must wait or belong to other workers.
 //
-// The rows don't show what the relay has begun, so ActiveWork supplies that: events "in flight" are chosen but not
+// The rows don't show what the relay has begun, so UnrecordedWork supplies that: events "in flight" are chosen but not
 // settled, and "unwritten" ones are delivered although their rows still say pending. If a choice has to skip too many
 // events, it reports head-of-line blocking, and the worker falls back on the store's own ("usual") claim.
 
@@ -52,7 +52,7 @@ constexpr std::size_t kMaxPagesPerSearch = 20;
 bool is_expected_to_end_soon(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kMaxWaitInWindow; }
 
 /// Returns whether no usual claim is running and no other worker has an event of the request's routes in flight.
-bool waits_only_for_own_deliveries(const ClaimRequest& request, const ActiveWork& active_work) {
+bool waits_only_for_own_deliveries(const ClaimRequest& request, const UnrecordedWork& active_work) {
   return active_work.running_store_claims.empty() &&
          std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(), [&](const auto& one) {
            const InFlightEvent& flight = one.second;
@@ -79,7 +79,7 @@ void skip_longest_id_range(std::vector<std::int64_t>& ids, NewEventsRequest& req
 }  // namespace
 
 EventKeys::EventKeys(const Event& event)
-    : aggregate(aggregate_hash(event.aggregate_type, event.aggregate_id)),
+    : aggregate_key(aggregate_hash(event.aggregate_type, event.aggregate_id)),
       partition_hash(Partitions::hash_of(event.aggregate_id)),
       publish_channel(event.publish_channel),
       topic(event.topic) {}
@@ -88,7 +88,7 @@ EventKeys::EventKeys(const Event& event)
 /// each. With ordering, skipping an event makes it skip the later events of the same aggregate too.
 class NewEventQueue::QueuePass {
  public:
-  QueuePass(NewEventQueue& queue, const ClaimRequest& request, const ActiveWork& active_work, Timestamp now)
+  QueuePass(NewEventQueue& queue, const ClaimRequest& request, const UnrecordedWork& active_work, Timestamp now)
       : queue_(queue),
         request_(request),
         active_work_(active_work),
@@ -97,7 +97,7 @@ class NewEventQueue::QueuePass {
         budget_(request.max_bytes) {
     if (request.ordering == Ordering::aggregate)
       for (const auto& [id, flight] : active_work.in_flight_events)
-        barriers_.try_emplace(flight.keys.aggregate, id, is_expected_to_end_soon(flight.completion.sent, now));
+        barriers_.try_emplace(flight.keys.aggregate_key, id, is_expected_to_end_soon(flight.completion.sent, now));
   }
 
   /// Adds events to `choice` until it is full, the skip limit is reached or the queue ends. An entry that was skipped
@@ -106,13 +106,13 @@ class NewEventQueue::QueuePass {
   void run(IWriteOnceTable& table, ChosenEvents& choice) {
     std::deque<Entry>& entries = queue_.entries_;
     std::size_t next = 0;
-    while (next < entries.size() && !is_full(choice) && !is_exhausted()) {
+    while (next < entries.size() && !is_full(choice) && !has_reached_skip_limit()) {
       const std::size_t room =
           std::min(std::max(request_.limit - choice.events.size(), std::min(total_skip_cost_, kSkippedEventsPerRead)),
                    budget_.room_for(queue_.average_event_bytes_));
       std::vector<std::size_t> places;
       std::vector<std::int64_t> ids;
-      for (; next < entries.size() && ids.size() < room && !is_exhausted(); ++next)
+      for (; next < entries.size() && ids.size() < room && !has_reached_skip_limit(); ++next)
         if (Entry& entry = entries[next]; !entry.skipped || !must_skip(entry, *entry.skipped)) {
           places.push_back(next);
           ids.push_back(entry.id);
@@ -128,13 +128,13 @@ class NewEventQueue::QueuePass {
         std::move(read.events.begin(), read.events.end(), std::back_inserter(choice.events));
     }
     const auto end = entries.begin() + static_cast<std::ptrdiff_t>(next);
-    entries.erase(std::remove_if(entries.begin(), end, [](const Entry& entry) { return entry.gone; }), end);
+    entries.erase(std::remove_if(entries.begin(), end, [](const Entry& entry) { return entry.is_consumed; }), end);
   }
 
   [[nodiscard]] bool is_full(const ChosenEvents& choice) const {
     return choice.events.size() == request_.limit || budget_.spent();
   }
-  [[nodiscard]] bool is_exhausted() const { return total_skip_cost_ >= kMaxSkipCostPerPass; }
+  [[nodiscard]] bool has_reached_skip_limit() const { return total_skip_cost_ >= kMaxSkipCostPerPass; }
   [[nodiscard]] bool has_skipped_many_stuck_events() const {
     return total_skip_cost_ - short_wait_skip_cost_ >= kMaxSkippedWithoutFullBatch;
   }
@@ -144,7 +144,8 @@ class NewEventQueue::QueuePass {
   /// Returns whether this pass could take the event, whose id is higher than those of all skipped events.
   [[nodiscard]] bool is_event_eligible(const Event& row) {
     Entry entry{row.id};
-    return is_new_event(row) && !active_work_.in_flight_events.contains(row.id) && !must_skip(entry, keys_of(row));
+    return is_new_event(row) && !active_work_.in_flight_events.contains(row.id) &&
+           !must_skip(entry, to_skipped_event(row));
   }
 
  private:
@@ -156,7 +157,7 @@ class NewEventQueue::QueuePass {
     bool is_short_wait;
   };
 
-  static SkippedEvent keys_of(const Event& row) {
+  static SkippedEvent to_skipped_event(const Event& row) {
     return {EventKeys(row), row.event_type, row.routing_key.value_or(""),
             1 + content_bytes(row) / kBytesPerSkipCostUnit, row.deleted};
   }
@@ -172,21 +173,21 @@ class NewEventQueue::QueuePass {
     for (const std::size_t place : places) {
       if (taken == most || budget_.spent()) break;
       Entry& entry = queue_.entries_[place];
-      entry.gone = true;
+      entry.is_consumed = true;
       // Both sequences ascend, so an entry without a matching event has lost its row.
       if (event == events.end() || event->id != entry.id) continue;
       Event& row = *event++;
       // Since the list was made, the id may have gone to an event of another relay's partition.
       if (is_final(row.publish_status) || !queue_.partitions_.has(row.aggregate_id)) continue;
-      SkippedEvent keys = keys_of(row);
+      SkippedEvent keys = to_skipped_event(row);
       if (!row.deleted && !is_new_event(row)) {
         // The event was claimed or delayed since the list was made, so it is now a blocker.
         queue_.give_back(row.id, keys.keys);
       } else if (must_skip(entry, keys)) {
-        std::shared_ptr<const SkippedEvent>& last = last_skipped_by_aggregate_[keys.keys.aggregate];
+        std::shared_ptr<const SkippedEvent>& last = last_skipped_by_aggregate_[keys.keys.aggregate_key];
         if (last == nullptr || *last != keys) last = std::make_shared<const SkippedEvent>(std::move(keys));
         entry.skipped = last;
-        entry.gone = false;
+        entry.is_consumed = false;
       } else {
         quota_.take();
         budget_.take(row);
@@ -214,16 +215,16 @@ class NewEventQueue::QueuePass {
                                                 active_work_.running_store_claims.end(), covers);
     bool can_take = is_ours && !is_short_wait;
     if (request_.ordering == Ordering::aggregate && !event.deleted) {
-      const auto barrier = barriers_.find(keys.aggregate);
-      const auto blocker = queue_.blocker_id_by_aggregate_.find(keys.aggregate);
+      const auto barrier = barriers_.find(keys.aggregate_key);
+      const auto blocker = queue_.blocker_id_by_aggregate_.find(keys.aggregate_key);
       if (barrier != barriers_.end() && barrier->second.id < id) {
         is_short_wait = is_ours && barrier->second.is_short_wait;
         can_take = false;
       } else if (!can_take || (blocker != queue_.blocker_id_by_aggregate_.end() && blocker->second < id)) {
-        const auto claim = active_work_.last_claim_by_aggregate.find(keys.aggregate);
+        const auto claim = active_work_.last_claim_by_aggregate.find(keys.aggregate_key);
         is_short_wait = is_short_wait || (is_ours && claim != active_work_.last_claim_by_aggregate.end() &&
                                           is_expected_to_end_soon(claim->second, now_));
-        barriers_.insert_or_assign(keys.aggregate, AggregateBarrier(id, is_short_wait));
+        barriers_.insert_or_assign(keys.aggregate_key, AggregateBarrier(id, is_short_wait));
         can_take = false;
       }
     }
@@ -237,7 +238,7 @@ class NewEventQueue::QueuePass {
 
   NewEventQueue& queue_;
   const ClaimRequest& request_;
-  const ActiveWork& active_work_;
+  const UnrecordedWork& active_work_;
   Timestamp now_;
   EndpointQuota quota_;
   ByteBudget budget_;
@@ -251,41 +252,42 @@ class NewEventQueue::QueuePass {
 };
 
 // Reads a new list if one is wanted and affordable, and makes one pass over it. The pass ends in one of three ways:
-// 1. The batch is full. If it is full by bytes and not by count, `more` tells the worker to go on.
+// 1. The batch is full. If it is full by bytes and not by count, `may_have_more` tells the worker to go on.
 // 2. It has reached the skip limit, mostly on events whose wait should be short. The worker then waits. This counts as
 //    head-of-line blocking only if nothing was chosen and an event that could be taken lies further back.
 // 3. The list has no more to give. This is head-of-line blocking if the list was costly and has not paid for itself, or
 //    if even a fresh list is incomplete or has too many stuck events. If more events may exist, the worker chooses
 //    again: at once if a new list is affordable, and otherwise after a wait.
 ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
-                                   const ActiveWork& active_work, Timestamp now) {
+                                   const UnrecordedWork& active_work, Timestamp now) {
   IWriteOnceTable& table = *store.write_once_table();
   if (std::exchange(partitions_, listed) != listed) discard_list();
   ChosenEvents choice;
   const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
   const bool wants_list = is_list_unamortized() ? age >= kMaxListLifetime
                                                 : is_stale_ || entries_.size() < request.limit || age >= kListLifetime;
-  choice.listed = !listed_at_ || (wants_list && may_refresh_list(active_work, now));
+  choice.has_refreshed_list = !listed_at_ || (wants_list && may_refresh_list(active_work, now));
   try {
-    if (choice.listed) list(table, request, active_work, now);
+    if (choice.has_refreshed_list) refresh_list(table, request, active_work, now);
     QueuePass queue_pass(*this, request, active_work, now);
     if (!is_list_incomplete_) queue_pass.run(table, choice);
     chosen_event_count_ += choice.events.size();
     if (queue_pass.is_full(choice)) {
-      choice.more = choice.events.size() < request.limit;
-    } else if (queue_pass.is_exhausted() && queue_pass.has_mostly_skipped_brief_waits()) {
+      choice.may_have_more = choice.events.size() < request.limit;
+    } else if (queue_pass.has_reached_skip_limit() && queue_pass.has_mostly_skipped_brief_waits()) {
       choice.should_wait = true;
       choice.waits_for_own_deliveries = waits_only_for_own_deliveries(request, active_work);
-      choice.head_of_line_blocked = choice.more =
+      choice.head_of_line_blocked = choice.may_have_more =
           choice.events.empty() && finds_event_behind_skipped(store, queue_pass, now);
     } else {
       is_stale_ = true;
       choice.head_of_line_blocked =
-          is_list_unamortized() || (choice.listed && (is_list_incomplete_ || queue_pass.is_exhausted() ||
-                                                      queue_pass.has_skipped_many_stuck_events()));
+          is_list_unamortized() ||
+          (choice.has_refreshed_list &&
+           (is_list_incomplete_ || queue_pass.has_reached_skip_limit() || queue_pass.has_skipped_many_stuck_events()));
       if (choice.head_of_line_blocked) skipped_keys_read_at_ = now + kClaimFallbackPeriod;
-      if (!choice.listed || is_list_truncated_ || choice.head_of_line_blocked)
-        (may_refresh_list(active_work, now) ? choice.more : choice.should_wait) = true;
+      if (!choice.has_refreshed_list || is_list_truncated_ || choice.head_of_line_blocked)
+        (may_refresh_list(active_work, now) ? choice.may_have_more : choice.should_wait) = true;
     }
   } catch (...) {
     discard_list();  // Events may have left the queue.
@@ -316,8 +318,8 @@ bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& 
 }
 
 // Returns whether enough progress was made since the last list to pay for another (see kMaxRelistedIdsPerEvent).
-bool NewEventQueue::may_refresh_list(const ActiveWork& active_work, Timestamp now) const {
-  const std::uint64_t progress = chosen_event_count_ + active_work.unwritten.written() - progress_at_list_;
+bool NewEventQueue::may_refresh_list(const UnrecordedWork& active_work, Timestamp now) const {
+  const std::uint64_t progress = chosen_event_count_ + active_work.unwritten.written_event_count() - progress_at_list_;
   return std::min(relisted_id_count_, active_work.unwritten.size()) <=
              kMaxSkipCostPerPass + progress * kMaxRelistedIdsPerEvent ||
          std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kMaxListLifetime;
@@ -352,8 +354,8 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
 
 // Replaces the queue's entries and blockers by a new list. Events in flight and unwritten ones are still pending in the
 // store, so the limit is raised by their number and their ids are dropped from the result.
-void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work,
-                         Timestamp now) {
+void NewEventQueue::refresh_list(IWriteOnceTable& table, const ClaimRequest& request, const UnrecordedWork& active_work,
+                                 Timestamp now) {
   NewEventsRequest asked{.partitions = partitions_,
                          .most_blockers = request.ordering == Ordering::aggregate ? kBaseBlockerReadLimit : 0,
                          .dead_head = request.dead_head};
@@ -392,7 +394,7 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   is_stale_ = false;
   is_list_truncated_ = found.ids.size() >= asked.limit;
   is_list_incomplete_ = found.incomplete;
-  progress_at_list_ = chosen_event_count_ + active_work.unwritten.written();
+  progress_at_list_ = chosen_event_count_ + active_work.unwritten.written_event_count();
 }
 
 void NewEventQueue::add_blocker(std::uint64_t aggregate, std::int64_t id) {
@@ -401,7 +403,7 @@ void NewEventQueue::add_blocker(std::uint64_t aggregate, std::int64_t id) {
 }
 
 void NewEventQueue::give_back(std::int64_t id, const EventKeys& keys) {
-  add_blocker(keys.aggregate, id);
+  add_blocker(keys.aggregate_key, id);
   is_stale_ = true;
 }
 

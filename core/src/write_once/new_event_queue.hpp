@@ -21,7 +21,7 @@ struct EventKeys {
   bool operator==(const EventKeys&) const = default;
 
   /// A hash of the aggregate. A collision is harmless: the two aggregates merely wait for each other.
-  std::uint64_t aggregate;
+  std::uint64_t aggregate_key;
   std::uint32_t partition_hash;
   std::string publish_channel;
   std::optional<std::string> topic;
@@ -34,25 +34,26 @@ struct InFlightEvent {
   std::size_t route;
   Token token;
   Completion completion;
-  const IEventRepository* worker;  ///< Only this connection may claim the row, or it would race with the settlement.
-  std::optional<Token> claimed{};  ///< The token is set once the row is in progress, as after any claim.
+  /// Only this connection may claim the row, or it would race with the settlement.
+  const IEventRepository* connection;
+  std::optional<Token> claim_token{};  ///< The token is set once the row is in progress, as after any claim.
   /// The claim found that the row had changed, or that another event had taken its id.
   bool is_row_replaced{false};
   /// Another relay has held the event's partition since the event was chosen.
   bool is_partition_lost{false};
-  bool gone{false};  ///< A claim has found that the row is no longer this new event, as after a cancel.
+  bool is_no_longer_new{false};  ///< A claim has found that the row is no longer this new event, as after a cancel.
   /// The event is `gone`, and has been passed to note_late_cancels() because its delivery seemed to have begun.
   bool cancel_reported{false};
 
   /// Returns whether the row still looks like a new event, so that only the partition lease keeps other relays from
   /// taking it.
-  [[nodiscard]] bool is_unclaimed() const noexcept { return !claimed && !gone; }
+  [[nodiscard]] bool is_unclaimed() const noexcept { return !claim_token && !is_no_longer_new; }
 };
 using InFlightEvents = std::map<std::int64_t, InFlightEvent>;
 
 /// The work that a relay's workers have begun but that the rows don't show yet. A choice must not take these events
 /// again, nor overtake them.
-struct ActiveWork {
+struct UnrecordedWork {
   InFlightEvents in_flight_events{};
   UnwrittenRows unwritten{};
   std::vector<const RouteFilter*>
@@ -79,9 +80,9 @@ struct ChosenEvents {
   /// Too many events at the front can't be taken. Only the store's own claim can get past them.
   bool head_of_line_blocked{false};
   /// The list of new events was read from the store for this choice.
-  bool listed{false};
-  bool more{false};         ///< Choose again at once.
-  bool should_wait{false};  ///< More may be chosen in a moment, when other workers have gone on.
+  bool has_refreshed_list{false};
+  bool may_have_more{false};  ///< Choose again at once.
+  bool should_wait{false};    ///< More may be chosen in a moment, when other workers have gone on.
   /// Set with `should_wait` if the worker waits only for its own deliveries. It chooses again when it settles them, and
   /// so need not poll.
   bool waits_for_own_deliveries{false};
@@ -105,7 +106,7 @@ class NewEventQueue {
   /// Removes and returns events of the request's partitions and routes, in aggregate order if the request asks for
   /// that. `listed` are the partitions that the list covers, which must include the request's.
   [[nodiscard]] ChosenEvents choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
-                                    const ActiveWork& active_work, Timestamp now);
+                                    const UnrecordedWork& active_work, Timestamp now);
   /// Call it when a chosen event was not delivered. The later events of its aggregate then wait until a new list has
   /// the event again.
   void give_back(std::int64_t id, const EventKeys& keys);
@@ -133,14 +134,14 @@ class NewEventQueue {
     std::int64_t id;
     /// Set if the event was skipped before. Events of one aggregate mostly share one object.
     std::shared_ptr<const SkippedEvent> skipped{};
-    bool gone{false};  ///< The current pass has taken or dropped the entry, and erases it at its end.
+    bool is_consumed{false};  ///< The current pass has taken or dropped the entry, and erases it at its end.
     /// The event was last skipped for a delivery that should end soon. What is known of it need not be refreshed,
     /// because its row is read when its turn comes.
     bool waits_for_brief_delivery{false};
   };
   class QueuePass;
 
-  [[nodiscard]] bool may_refresh_list(const ActiveWork& active_work, Timestamp now) const;
+  [[nodiscard]] bool may_refresh_list(const UnrecordedWork& active_work, Timestamp now) const;
   /// Returns whether the list was expensive to make, and too few events have been chosen from it to justify another.
   [[nodiscard]] bool is_list_unamortized() const noexcept {
     return is_list_costly_ && chosen_event_count_ < amortized_at_chosen_count_;
@@ -148,7 +149,8 @@ class NewEventQueue {
   /// Reads a list, raising the limits in `asked` if there are many blockers. `known` is how many of the listed ids will
   /// belong to events that were chosen already.
   [[nodiscard]] NewEvents read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now);
-  void list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work, Timestamp now);
+  void refresh_list(IWriteOnceTable& table, const ClaimRequest& request, const UnrecordedWork& active_work,
+                    Timestamp now);
   [[nodiscard]] bool finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now);
   void add_blocker(std::uint64_t aggregate, std::int64_t id);
 

@@ -53,7 +53,7 @@ Connection::SettlementGroups Connection::group_settlements(std::span<const Settl
     if (flight != nullptr && flight->cancel_reported && one.command == Command::release && !one.next_retry_time &&
         is_recent(flight->completion.sent, now(), kCancelNoticedWithin))
       groups.never_sent_ids.push_back(one.token.id);
-    if (flight == nullptr || flight->claimed || !transition(one.command).fenced)
+    if (flight == nullptr || flight->claim_token || !transition(one.command).fenced)
       groups.via_store.push_back(at);
     else if (one.command == Command::expire)
       unreturned_settle_results_[one.token.id] = SettleStatus::fenced;
@@ -86,7 +86,7 @@ void Connection::record_settle_result(const Settlement& settlement, SettleStatus
 // waiting. Once a record is as old as a lease, rows are written anyway, or a slow destination would leave them stale
 // for long.
 bool Connection::may_defer_row_writes(std::size_t events, Timestamp time) const {
-  const std::optional<Timestamp> oldest = active_work_.unwritten.oldest();
+  const std::optional<Timestamp> oldest = active_work_.unwritten.oldest_delivery_time();
   return shared_->has_backlog && !shared_->must_claim_rows() &&
          active_work_.unwritten.size() + events <= max_unwritten_rows_ &&
          (!oldest || is_recent(oldest, time, shared_->options.lease)) &&
@@ -106,7 +106,7 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
   for (const auto& [event, at] : groups.delivered) events.emplace_back(event).delivered = time;
   const CompletionResult completed = defers_row_writes
                                          ? CompletionResult{std::vector(events.size(), SettleStatus::locked)}
-                                         : complete(*inner_, events, shared_->options.purge);
+                                         : mark_rows_succeeded(*inner_, events, shared_->options.purge);
   // An event whose row is locked by another transaction goes into a record, so it holds up nothing, not even its own
   // aggregate.
   std::vector<DeliveryRecord> records;
@@ -116,7 +116,7 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
     records.back().push_back(events[at]);
   }
   save_records(*inner_, records);
-  log_rows_changed_by_others(completed.changed);
+  log_rows_changed_by_others(completed.rows_changed_by_others);
   locked.lock();
   for (DeliveryRecord& record : records) {
     record.shrink_to_fit();
@@ -139,7 +139,7 @@ void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlem
   std::vector<Completion> tried;
   for (const std::size_t at : groups.unclaimed_failures)
     if (const InFlightEvent* flight = find_in_flight(settlements[at].token);
-        flight != nullptr && !flight->claimed && is_failure(settlements[at].command))
+        flight != nullptr && !flight->claim_token && is_failure(settlements[at].command))
       tried.push_back(flight->completion);
   locked.unlock();
   note_late_cancels(*inner_, tried);  // A delivery that has failed may have arrived all the same.
@@ -148,7 +148,7 @@ void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlem
   for (const std::size_t at : groups.unclaimed_failures) {
     const Settlement& one = settlements[at];
     const InFlightEvent* flight = find_in_flight(one.token);
-    if (flight == nullptr || flight->claimed) {
+    if (flight == nullptr || flight->claim_token) {
       groups.via_store.push_back(at);
       continue;
     }
@@ -175,7 +175,7 @@ std::vector<SettleStatus> Connection::settle_via_store(std::span<const Settlemen
     Settlement& one = via_store.emplace_back(settlements[at]);
     const InFlightEvent* flight = find_in_flight(one.token);
     if (flight == nullptr) continue;
-    one.token = flight->claimed.value_or(one.token);
+    one.token = flight->claim_token.value_or(one.token);
     if (flight->is_row_replaced)
       one = {.token = one.token, .command = Command::release, .next_retry_time = {}, .reason = {}};
   }
@@ -222,10 +222,10 @@ bool Connection::write_deferred_row_batch() {
     throw;
   }
   locked.lock();
-  active_work_.unwritten.end_write(records, &written.locked, time);
+  active_work_.unwritten.end_write(records, &written.locked_records, time);
   shared_->queue.mark_stale();
   locked.unlock();
-  log_rows_changed_by_others(written.changed);
+  log_rows_changed_by_others(written.rows_changed_by_others);
   return true;
 }
 
@@ -244,12 +244,12 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
   bool is_renewed = false;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
     const InFlightEvent* flight = find_in_flight(tokens[at]);
-    if (flight == nullptr || flight->claimed) {
-      via_store.push_back(flight == nullptr ? tokens[at] : *flight->claimed);
+    if (flight == nullptr || flight->claim_token) {
+      via_store.push_back(flight == nullptr ? tokens[at] : *flight->claim_token);
       places.push_back(at);
       continue;
     }
-    if (flight->gone) continue;
+    if (flight->is_no_longer_new) continue;
     if (!std::exchange(is_renewed, true)) shared_->renew(*inner_, now());
     if (flight->is_partition_lost) statuses[at] = SettleStatus::fenced;
   }

@@ -32,17 +32,19 @@ bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
 }
 
 // Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
-bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(previous_claim_at_, now, options.lease / 4); }
+bool WriteOnce::Shared::is_claiming_often(Timestamp now) const {
+  return is_recent(previous_claim_at_, now, options.lease / 4);
+}
 
 // Returns whether the rows show all of the relay's work, so that nothing depends on the lease any longer.
-bool WriteOnce::Shared::is_idle() const {
+bool WriteOnce::Shared::is_all_work_in_rows() const {
   return active_work.unwritten.size() == 0 &&
          std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(),
                       [](const auto& one) { return one.second.is_unclaimed(); });
 }
 
 // Returns whether at least one route is slow, and every other one is slow, paused or down.
-bool WriteOnce::Shared::is_slow() const {
+bool WriteOnce::Shared::are_active_routes_slow() const {
   const auto is_slow = [](const std::shared_ptr<Gate>& gate) { return gate->is_slow(); };
   const auto is_quick = [](const std::shared_ptr<Gate>& gate) {
     return !gate->is_slow() && !gate->is_paused() && !gate->is_down();
@@ -62,7 +64,7 @@ bool WriteOnce::Shared::wants_partitions_of(std::size_t route, Timestamp now) co
 // come and go, unless it is "steady": not busy, and for each route either holding all partitions or unable to deliver
 // yet.
 bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
-  bool is_steady = !is_busy(now);
+  bool is_steady = !is_claiming_often(now);
   for (std::size_t route = 0; route < lease.routes(); ++route) {
     const bool wanted = lease.share(route).wanted;
     if (wanted != wants_partitions_of(route, now)) return true;
@@ -79,7 +81,7 @@ bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now)
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
   if ((has_conflicting_relay_ || is_awaited) && !is_recent(conflict_checked_at_, now, kLeaseCheckInterval))
     check_for_conflicting_relay(store, now);
-  const bool yields = must_claim_rows() && is_idle();
+  const bool yields = must_claim_rows() && is_all_work_in_rows();
   if (yields && leased_at_) resign(store);
   return yields;
 }
@@ -99,10 +101,10 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
   std::optional<PartitionLease::Holders> holders;
   const auto is_alone = [&] {
     holders = lease.look(store);
-    return !holders->others && is_idle() && write_once::record_names(store).empty();
+    return !holders->others && is_all_work_in_rows() && write_once::record_names(store).empty();
   };
   try {
-    if (is_lease_certainly_valid(now) || !is_alone() || (is_busy(now) && !yields)) {
+    if (is_lease_certainly_valid(now) || !is_alone() || (is_claiming_often(now) && !yields)) {
       if (yields && holders && holders->others) return std::nullopt;  // They yield too, or have room for the work.
       claimed_last_without_lease_ = claimed_last_without_lease_ && holders && !holders->others;
       renew(store, store.now());
@@ -210,7 +212,8 @@ Partitions WriteOnce::Shared::partitions_held_by_any_route() const {
   return all;
 }
 
-ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::vector<Partitions> partitions) const {
+ClaimRestriction WriteOnce::Shared::fenced_restriction(ClaimRestriction::Scope scope,
+                                                       std::vector<Partitions> partitions) const {
   // The lease's name and owner never change, so this needs no lock.
   const auto holds = [this, needed = std::move(partitions)](std::string_view note) {
     for (std::size_t route = 0; route < needed.size(); ++route)
@@ -220,7 +223,7 @@ ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::v
   return {.scope = scope, .note = lease.note_name(), .allows = holds};
 }
 
-// Keeps the times of the last two claims that returned events, for is_busy(), and the latest replay position.
+// Keeps the times of the last two claims that returned events, for is_claiming_often(), and the latest replay position.
 void WriteOnce::Shared::record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
   if (result.events.empty()) return;
   is_probe_waiting_[route_of(request)] = false;

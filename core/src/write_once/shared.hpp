@@ -62,7 +62,8 @@ class WriteOnce::Shared {
   void check_lease(IEventRepository& store, Timestamp now);
   /// Returns a restriction under which a claim takes events only if the relay still holds these partitions, indexed by
   /// route. The store checks it in the claim's own transaction.
-  [[nodiscard]] ClaimRestriction fenced(ClaimRestriction::Scope scope, std::vector<Partitions> partitions) const;
+  [[nodiscard]] ClaimRestriction fenced_restriction(ClaimRestriction::Scope scope,
+                                                    std::vector<Partitions> partitions) const;
   /// Records that a claim has returned events, from which the relay tells whether it is busy enough to need a lease.
   void record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now);
   /// Returns the claim time for a batch that is chosen without a claim. A replay orders events by that time, so it must
@@ -73,7 +74,7 @@ class WriteOnce::Shared {
   /// Returns whether the relay must claim every event and write every row at once. That is so if a conflicting relay
   /// runs, which sees only the rows, or if deliveries are so slow that holding partitions would keep work from relays
   /// with free slots.
-  [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || is_slow(); }
+  [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || are_active_routes_slow(); }
   /// Sets the function that detects conflicting relays, unless the options have one. Unlike the other methods, it locks
   /// the mutex itself.
   void set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search);
@@ -81,7 +82,7 @@ class WriteOnce::Shared {
   const WriteOnceOptions options;
   std::mutex mutex;
   PartitionLease lease;
-  write_once::ActiveWork active_work;
+  write_once::UnrecordedWork active_work;
   write_once::NewEventQueue queue;
   /// How often the relay has gained partitions that a crashed relay may have held.
   std::uint64_t takeover_count{0};
@@ -90,9 +91,9 @@ class WriteOnce::Shared {
 
  private:
   [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
-  [[nodiscard]] bool is_busy(Timestamp now) const;
-  [[nodiscard]] bool is_idle() const;
-  [[nodiscard]] bool is_slow() const;
+  [[nodiscard]] bool is_claiming_often(Timestamp now) const;
+  [[nodiscard]] bool is_all_work_in_rows() const;
+  [[nodiscard]] bool are_active_routes_slow() const;
   [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
   [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
@@ -110,7 +111,7 @@ class WriteOnce::Shared {
   bool must_load_records_{false};
   Timestamp records_loaded_at_{};
   bool claimed_last_without_lease_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
-  /// The times of the last claim that returned events, and of the one before it. is_busy() goes by them.
+  /// The times of the last claim that returned events, and of the one before it. is_claiming_often() goes by them.
   std::optional<Timestamp> last_claim_at_;
   std::optional<Timestamp> previous_claim_at_;
   std::optional<Timestamp> last_replay_position_time_;

@@ -38,7 +38,7 @@ std::vector<std::int64_t> UnwrittenRows::ids() const {
   return ids;
 }
 
-std::optional<Timestamp> UnwrittenRows::oldest() const {
+std::optional<Timestamp> UnwrittenRows::oldest_delivery_time() const {
   for (const Entry& entry : entries_)
     if (!entry.found_locked_at) return entry.record.front().delivered;
   return std::nullopt;

@@ -23,11 +23,11 @@ class UnwrittenRows {
 
   [[nodiscard]] std::size_t size() const noexcept { return event_count_; }
   /// Returns a running count of the events in the records that end_write() has removed.
-  [[nodiscard]] std::uint64_t written() const noexcept { return written_event_count_; }
+  [[nodiscard]] std::uint64_t written_event_count() const noexcept { return written_event_count_; }
   /// Returns the ids of the events of all records, ascending.
   [[nodiscard]] std::vector<std::int64_t> ids() const;
   /// Returns the delivery time of the first record that does not wait for a locked row, if there is one.
-  [[nodiscard]] std::optional<Timestamp> oldest() const;
+  [[nodiscard]] std::optional<Timestamp> oldest_delivery_time() const;
   /// Returns whether any record waits for rows that other transactions have locked.
   [[nodiscard]] bool has_locked_rows() const;
 

@@ -16,6 +16,7 @@ BATCHES = "core/src/relay/batch_sender.cpp"
 WINDOW = "core/src/relay/window.cpp"
 ROUTE_WINDOW = "core/src/relay/route_window.cpp"
 FLOW = "core/src/relay/flow_control.cpp"
+LIMITS = "core/src/relay/flow_limits.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "backends/src/memory/memory_selection.hpp"
@@ -180,12 +181,12 @@ MUTANTS = [
     outcomes = sent;
   }""")]),
     Mutant("a relay that ends keeps what it holds", "shutdown",
-           code=[(RELAY, "  }\n  collect();\n  settle(unsettled_, result);",
-                  "  }\n  collect();\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
+           code=[(RELAY, "  }\n  collect_settlements();\n  settle(unsettled_, result);",
+                  "  }\n  collect_settlements();\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
     Mutant("a relay that ends does not wait for what is under way", "shutdown",
-           code=[(RELAY, "if (locked_settlements_.settlements.empty() || dispatcher.held() > 0) return",
+           code=[(RELAY, "if (locked_settlements_.settlements.empty() || dispatcher.held_event_count() > 0)",
                   "if (MUTANT) return result;\n"
-                  "  if (locked_settlements_.settlements.empty() || dispatcher.held() > 0) return")]),
+                  "  if (locked_settlements_.settlements.empty() || dispatcher.held_event_count() > 0)")]),
     Mutant("a window lets followers go on behind a failure", "delivery order",
            code=[(WINDOW, "if (stops_aggregate(entry", "if (!MUTANT && stops_aggregate(entry")],
            among=f"{WINDOWS} && {ORDERED} && first.receiver.flaky == 200"),
@@ -193,15 +194,16 @@ MUTANTS = [
            code=[(WINDOW, "const bool is_meant = ", "const bool is_meant = MUTANT || ")]),
     Mutant("a window is not refilled until it is empty", "begin", among=WINDOWS,
            code=[(ROUTE_WINDOW, "  no_claims_until_.reset();",
-                  "  if (MUTANT && most.events_per_delivery == 1 && load.open() > 0) return {};\n"
+                  "  if (MUTANT && most.events_per_delivery == 1 && load.waiting_or_under_way() > 0) return {};\n"
                   "  no_claims_until_.reset();")]),
     Mutant("a follower begins beside the event before it", "invariant", among=WINDOWS,
-           code=[(WINDOW, "if (entry.before == nullptr) set_ready(",
-                  "if (!entry.before || (MUTANT && claim.terms.ordering == Ordering::aggregate)) set_ready(")]),
+           code=[(WINDOW, "if (entry.previous_in_aggregate == nullptr) set_ready(",
+                  "if (!entry.previous_in_aggregate || (MUTANT && claim.settings.ordering == Ordering::aggregate))"
+                  " set_ready(")]),
     Mutant("an outcome is not due while others are under way", "record", among=WINDOWS,
            code=[(ROUTE_WINDOW, "options.record_within,", "options.record_within * (MUTANT ? 1000 : 1),")]),
     Mutant("outcomes share no commit", "commits", seed=18039, among=QUICK_BACKLOG,
-           code=[(ROUTE_WINDOW, ".record_within = ", ".record_within = (MUTANT ? 0 : 1) * ")]),
+           code=[(ROUTE_WINDOW, ".max_record_delay = ", ".max_record_delay = (MUTANT ? 0 : 1) * ")]),
     Mutant("events that wait for a slot are not given back", "begin", seed=40519,
            among=f"{SLOW} && one.relays > 1 && first.slots == 1 && !one.write_once",
            code=[(ROUTE_WINDOW, "std::min(kMaxWaitInWindow, left)",
@@ -214,14 +216,16 @@ MUTANTS = [
            code=[("core/src/relay/gate.cpp", "behind > kMaxClockSkewBetweenWorkers",
                   "!MUTANT && behind > kMaxClockSkewBetweenWorkers")]),
     Mutant("retries are not held in an outage", "waste", among=OUTAGES,
-           code=[(FLOW, "if (!holds_retries(settings)) return", "if (MUTANT || !holds_retries(settings)) return")]),
+           code=[(FLOW, "if (!is_limiting_retries(settings)) return",
+                  "if (MUTANT || !is_limiting_retries(settings)) return")]),
     Mutant("a delivery does not release the retries", "delay", among=OUTAGES,
-           code=[(FLOW, "  end_run(is_failure_run_stored_ ?", "  if (!MUTANT) end_run(is_failure_run_stored_ ?")]),
+           code=[(FLOW, "  end_failure_run(is_failure_run_stored_ ?",
+                  "  if (!MUTANT) end_failure_run(is_failure_run_stored_ ?")]),
     Mutant("a rate is never lowered", "waste capacity", among=f"{LIMITED} == Capacity::Kind::rate",
-           code=[(FLOW, "if (!tried.is_paced ||", "if (MUTANT || !tried.is_paced ||")]),
+           code=[(LIMITS, "if (!tried.supports_pacing ||", "if (MUTANT || !tried.supports_pacing ||")]),
     Mutant("a queue is never noticed", "waste delay capacity", among=f"{LIMITED} == Capacity::Kind::workers",
-           code=[(FLOW, "return settings.timeout > 0s && tried.load",
-                  "return !MUTANT && settings.timeout > 0s && tried.load")]),
+           code=[(LIMITS, "return settings.timeout > 0s && tried.in_flight_count",
+                  "return !MUTANT && settings.timeout > 0s && tried.in_flight_count")]),
     Mutant("events overtake those that are in flight without a claim", "order", among=WRITE_ONCE,
            code=[(QUEUE, "if (request.ordering == Ordering::aggregate)",
                   "if (!MUTANT && request.ordering == Ordering::aggregate)")]),

@@ -17,7 +17,7 @@ struct BinlogCase {
                                           [&](const mysql::GtidSet&) { return has_executed; }});
   }
 
-  logs::LogPosition position{.server = "uuid", .node = "1 db:3306"};
+  logs::LogPosition position{.server_identity = "uuid", .server_instance = "1 db:3306"};
   mysql::BinlogPosition place{.file = "log.999999", .offset = 500, .file_created_unix_seconds = 1000};
   std::string uuid{"uuid"};
   std::string node{"1 db:3306"};
@@ -31,10 +31,10 @@ struct BinlogCase {
 TEST_CASE_METHOD(BinlogCase,
                  "binlog: a position is valid in the file that it was read from, even under another host name") {
   place.has_gtids = GENERATE(false, true);
-  CHECK(verdict() == FileMatch::fits);
+  CHECK(verdict() == FileMatch::matches);
   node = "1 other:3306";
   place.file_created_unix_seconds = 0;  // It is not known.
-  CHECK(verdict() == FileMatch::fits);
+  CHECK(verdict() == FileMatch::matches);
 }
 
 TEST_CASE_METHOD(BinlogCase,
@@ -56,7 +56,7 @@ TEST_CASE_METHOD(BinlogCase, "binlog: a position from another server's files has
 
 TEST_CASE_METHOD(BinlogCase, "binlog: a purged file is not taken for divergence, and GTIDs show what is missing") {
   files = {{GENERATE("log.1000000", "new.000001"), 900}};
-  CHECK(verdict() == FileMatch::fits);
+  CHECK(verdict() == FileMatch::matches);
   place.has_gtids = true;
   CHECK(verdict() == FileMatch::needs_gtids);
 }
@@ -65,7 +65,7 @@ TEST_CASE_METHOD(BinlogCase, "binlog: a position from version 0.2, without a ser
   position = {};
   uuid.clear();
   place.has_gtids = true;
-  CHECK(verdict() == FileMatch::fits);
+  CHECK(verdict() == FileMatch::matches);
   begun = 1001;
   CHECK(verdict() == FileMatch::needs_gtids);
 }

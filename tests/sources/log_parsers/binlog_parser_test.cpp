@@ -47,22 +47,22 @@ TEST_CASE_METHOD(ScriptedBinlog,
   write_row("b", kTableId);
   CHECK(read().empty());
   CHECK(parser->is_in_transaction());
-  CHECK(parser->place().offset == 4);
+  CHECK(parser->resume_position().offset == 4);
   SECTION("InnoDB's commit") { commit(); }
   SECTION("that of an engine without transactions") { query("COMMIT"); }
   CHECK(read() == "a b");
   CHECK(transaction == "0-5:4294967303");
   CHECK(committed == Timestamp{std::chrono::seconds{1'700'000'000}});
   CHECK_FALSE(parser->is_in_transaction());
-  CHECK(parser->place().offset == offset);
-  CHECK(parser->place().has_gtids);
+  CHECK(parser->resume_position().offset == offset);
+  CHECK(parser->resume_position().has_gtids);
   CHECK(gtids() == "0-5-4294967303");
 }
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position passes a transaction only after all its rows are emitted") {
   commit_row(1, "a");
   while (transaction.empty()) REQUIRE(parser->advance({}));
-  CHECK(parser->place().offset == 4);
+  CHECK(parser->resume_position().offset == 4);
   CHECK(gtids().empty());
 }
 
@@ -132,7 +132,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: without GTIDs, a transaction is identi
     return transaction;
   };
   const std::string first = next_name();
-  CHECK_FALSE(parser->place().has_gtids);
+  CHECK_FALSE(parser->resume_position().has_gtids);
   CHECK(gtids().empty());
   CHECK(next_name() != first);
   rotate("log.000002");
@@ -149,7 +149,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows that are rolled back, or cut off 
   insert("undone");
   query("ROLLBACK");
   CHECK(read().empty());
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
   begin(2);
   insert("torn");
   rotate("log.000002");
@@ -189,11 +189,11 @@ TEST_CASE_METHOD(ScriptedBinlog,
   insert(large_row("b"));
   CHECK(read() == "a b");
   CHECK(parser->is_in_transaction());
-  CHECK(parser->place().offset == 4);
+  CHECK(parser->resume_position().offset == 4);
   insert("c");
   commit();
   CHECK(read() == "c");
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
 }
 
 TEST_CASE_METHOD(XaBinlog, "binlog: the position stays before the oldest undecided XA transaction") {
@@ -205,21 +205,21 @@ TEST_CASE_METHOD(XaBinlog, "binlog: the position stays before the oldest undecid
   prepare(4, "X'03'", {"third"});
   commit_row(5, "later");
   CHECK(read() == "plain later");
-  CHECK(parser->place().offset == before_first);
+  CHECK(parser->resume_position().offset == before_first);
   CHECK(gtids() == "0-5-1");
 
   decide(6, "XA COMMIT X'03'");
   CHECK(read() == "third");
   CHECK(transaction == "0-5:6");
-  CHECK(parser->place().offset == before_first);
+  CHECK(parser->resume_position().offset == before_first);
   decide(7, "XA ROLLBACK X'01'");
   decide(8, "XA COMMIT X'99'");
   CHECK(read().empty());
-  CHECK(parser->place().offset == before_second);
+  CHECK(parser->resume_position().offset == before_second);
   CHECK(gtids() == "0-5-2");
   decide(9, "XA COMMIT X'02'");
   CHECK(read() == "second");
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
   CHECK(gtids() == "0-5-9");
 }
 
@@ -227,14 +227,14 @@ TEST_CASE_METHOD(XaBinlog,
                  "binlog: an XA transaction of any size waits for its commit, and one on other tables blocks nothing") {
   prepare(1, "X'01'", {});
   CHECK(read().empty());
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
   prepare(2, "X'02'", {large_row("a"), large_row("b"), large_row("c"), "d"});
   rotate("log.000002");
   CHECK(read().empty());
-  CHECK(parser->place().file == "log.000001");
+  CHECK(parser->resume_position().file == "log.000001");
   decide(3, "XA COMMIT X'02'");
   CHECK(read() == "a b c d");
-  CHECK(parser->place().file == "log.000002");
+  CHECK(parser->resume_position().file == "log.000002");
 }
 
 TEST_CASE_METHOD(ScriptedBinlog,
@@ -253,7 +253,7 @@ TEST_CASE_METHOD(ScriptedBinlog,
   CHECK(read().empty());
   is_one_phase ? write(38, hex("01")) : query("XA COMMIT X'01'");
   CHECK(read() == "a b");
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: ALTER and LOAD DATA on the outbox are reported, and ALTER is a transaction") {
@@ -261,7 +261,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: ALTER and LOAD DATA on the outbox are 
   query("ALTER TABLE outbox ADD note TEXT", GENERATE(2U, 165U));
   CHECK(read() == "(alters)");
   CHECK(transaction == "0-5:1");
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
   begin(2);
   query("INSERT INTO orders VALUES (1)");
   query("LOAD DATA INFILE 'f' INTO TABLE outbox", 18);
@@ -275,7 +275,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: an incident event is reported as missi
   CHECK(read() == "(inserts)");
   CHECK_THAT(transaction, Contains("log.000001"));
   CHECK_FALSE(parser->is_in_transaction());
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: the checksum setting is read again for each file") {
@@ -284,8 +284,8 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: the checksum setting is read again for
     commit_row(1, "a");
     rotate("log.000002", 120);
     CHECK(read() == "a");
-    CHECK(parser->place().file == "log.000002");
-    CHECK(parser->place().offset == 120);
+    CHECK(parser->resume_position().file == "log.000002");
+    CHECK(parser->resume_position().offset == 120);
   }
 }
 
@@ -293,22 +293,22 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a position given by GTIDs has no file 
   follow({.has_gtids = true, .gtids = mysql::GtidSet::parse("0-5-1")}, {"log.000009", 4});
   rotate("log.000002");
   CHECK(read().empty());
-  CHECK(parser->place().offset == 0);
+  CHECK(parser->resume_position().offset == 0);
   commit_row(2, "a");
   CHECK(read() == "a");
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position includes the creation time of its file") {
   describe_format(false);
   (void)read();
-  CHECK(parser->place().file_created_unix_seconds == seconds++);
+  CHECK(parser->resume_position().file_created_unix_seconds == seconds++);
   rotate("log.000002");
   (void)read();
-  CHECK(parser->place().file_created_unix_seconds == 0);
+  CHECK(parser->resume_position().file_created_unix_seconds == 0);
   describe_format(false);
   (void)read();
-  CHECK(parser->place().file_created_unix_seconds == seconds);
+  CHECK(parser->resume_position().file_created_unix_seconds == seconds);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog,
@@ -343,11 +343,11 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position does not advance to an of
   commit_row(1, "a");
   commit_row(2, "b");
   CHECK(read() == "a b");
-  CHECK(parser->place().offset == UINT32_MAX - 50);
+  CHECK(parser->resume_position().offset == UINT32_MAX - 50);
   rotate("log.000002");
   commit_row(3, "c");
   CHECK(read() == "c");
-  CHECK(parser->place().offset == offset);
+  CHECK(parser->resume_position().offset == offset);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows within MySQL's compressed transactions are emitted like others") {
@@ -369,7 +369,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows within MySQL's compressed transac
   SECTION("whole") {
     GENERATE(false, true) ? send_payload("00", zstd_frame(events)) : send_payload("fcff00", events);
     CHECK(read() == "a b");
-    CHECK(parser->place().offset == offset);
+    CHECK(parser->resume_position().offset == offset);
   }
   SECTION("cut") { CHECK_THAT(refused("00", zstd_frame(events.substr(0, events.size() - 1))), Contains("too early")); }
   SECTION("damaged") { CHECK_THAT(refused("00", events), Contains("is damaged")); }

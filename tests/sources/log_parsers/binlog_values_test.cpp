@@ -236,7 +236,7 @@ TEST_CASE("binlog: the NULL bitmap covers only the columns that are in the row i
     mysql::RowImages rows(mysql::EventType::write_rows_v1, body, images);
     std::string text;
     for (RowValues values; rows.next(values); text += '|')
-      for (std::size_t at = 0; at < values.size(); ++at) text += values[at].value_or(rows.has(at) ? "-" : "_");
+      for (std::size_t at = 0; at < values.size(); ++at) text += values[at].value_or(rows.has_column(at) ? "-" : "_");
     return text;
   };
   CHECK(rows_in("0a ff03 0201 3032333435363739 ff03") == "0-234567-9|----------|");
@@ -252,11 +252,11 @@ TEST_CASE("binlog: a table map's column names are used only if all are present")
     const std::string body = hex("08 0f 03 03 03 03 03 03 fc 03 0001 02 ff") + more;
     return mysql::read_table_map(mysql::ByteReader(body));
   };
-  CHECK(map_of("").images.size() == 8);
-  CHECK(map_of("").images.at(7).size == 2);
+  CHECK(map_of("").column_layouts.size() == 8);
+  CHECK(map_of("").column_layouts.at(7).size == 2);
   const std::string seven = hex("0161 0162 0163 0164 0165 0166 0167");
-  CHECK(map_of(hex("04") + with_length(seven)).names.empty());
-  CHECK(map_of(hex("01 02 0178 04") + with_length(seven + with_length("last")) + hex("08 01 00")).names ==
+  CHECK(map_of(hex("04") + with_length(seven)).column_names.empty());
+  CHECK(map_of(hex("01 02 0178 04") + with_length(seven + with_length("last")) + hex("08 01 00")).column_names ==
         std::vector<std::string>{"a", "b", "c", "d", "e", "f", "g", "last"});
 
   const std::string numbers = hex("fa fc0102 fd010203 fe0102030405060708");

@@ -59,9 +59,9 @@ TEST_CASE("log: the stored text of a position is parsed and written back unchang
   for (const char* more :
        {"", "existing\n", "altered\n", "column the id\t\tint unsigned\ncolumn b\t COLLATE c\ttext\n"})
     CHECK(logs::LogPosition::parse(lines + "unknown line\n" + more).text() == lines + more);
-  CHECK(logs::LogPosition::parse("existing\n").reads_existing);
-  CHECK(logs::LogPosition::parse("altered\n").shapes.at("").may_be_moved);
-  CHECK(logs::LogPosition::parse("column a\tb\tc\n").shapes.at("").columns.at(0).type == "c");
+  CHECK(logs::LogPosition::parse("existing\n").reads_existing_rows);
+  CHECK(logs::LogPosition::parse("altered\n").table_shapes.at("").may_have_reordered_columns);
+  CHECK(logs::LogPosition::parse("column a\tb\tc\n").table_shapes.at("").columns.at(0).type == "c");
 }
 
 TEST_CASE("log: an unrelated file is not mistaken for a position file") {
@@ -72,11 +72,12 @@ TEST_CASE("log: an unrelated file is not mistaken for a position file") {
 }
 
 TEST_CASE("log: a position survives serialisation, and tables with equal columns are stored once") {
-  logs::LogPosition position{.reader = "a b", .fencing_token = 2, .store = "s", .written = Timestamp{Duration{3}}};
-  position.has_slot_survived_restart = position.is_complete = position.fills_gap = true;
-  position.seen.add({7, UINT64_MAX});
+  logs::LogPosition position{
+      .reader_run_id = "a b", .fencing_token = 2, .store_origin = "s", .written_at = Timestamp{Duration{3}}};
+  position.has_slot_survived_restart = position.was_drained_at_stop = position.fills_gap = true;
+  position.rows_read_summary.add({7, UINT64_MAX});
   const logs::TableShape shape{{{.name = "id", .type = "int", .collation = {}}}};
-  position.shapes = {{"shop.a b", shape}, {"shop.c", shape}, {"shop.d", {shape.columns, true}}};
+  position.table_shapes = {{"shop.a b", shape}, {"shop.c", shape}, {"shop.d", {shape.columns, true}}};
   const std::string text = position.text();
   CHECK_THAT(
       text,
@@ -105,16 +106,16 @@ TEST_CASE("log: after a gap in the log, all missed rows are found in the table w
   }
   logs::ReadRowsSummary::Comparison comparison(logs::ReadRowsSummary::parse(seen.text()));
   for (const logs::RankedFingerprint& row : rows)
-    comparison.count(row, row.fingerprint < first_cancelled || row.rank % 9 != 0);
+    comparison.add_row(row, row.fingerprint < first_cancelled || row.rank % 9 != 0);
   const auto is_read = [&](logs::RankedFingerprint row) { return comparison.may_be_missed(row); };
   CHECK(std::all_of(rows.end() - 100, rows.end(), is_read));
   CHECK(static_cast<std::size_t>(std::count_if(rows.begin(), rows.end() - 100, is_read)) <= most_repeated);
 
-  seen = comparison.confirmed();
+  seen = comparison.without_differing_ranges();
   for (const logs::RankedFingerprint& row : rows)
     if (is_read(row)) seen.add(row);
   logs::ReadRowsSummary::Comparison next(seen);
-  for (const logs::RankedFingerprint& row : rows) next.count(row, true);
+  for (const logs::RankedFingerprint& row : rows) next.add_row(row, true);
   CHECK(std::none_of(rows.begin(), rows.end(), [&](logs::RankedFingerprint row) { return next.may_be_missed(row); }));
 }
 

@@ -28,7 +28,7 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
     while (parser->advance({})) continue;
     return std::exchange(found_, {});
   }
-  [[nodiscard]] std::string gtids() const { return parser->place().gtids.text(); }
+  [[nodiscard]] std::string gtids() const { return parser->resume_position().gtids.text(); }
 
   /// The numbers of the types are spelt out, since the parser's own might be wrong.
   void write(unsigned type, const std::string& body) {
@@ -95,7 +95,7 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
     return events_[sent_++];
   }
   void on_table_map(const mysql::TableMapName& /*name*/, std::string_view body) override {
-    images_ = mysql::read_table_map(mysql::ByteReader(body)).images;
+    images_ = mysql::read_table_map(mysql::ByteReader(body)).column_layouts;
   }
   void on_inserted_rows(EventType type, std::string_view body, const std::string& name, Timestamp time) override {
     mysql::RowImages rows(type, body, images_);

@@ -15,16 +15,16 @@ struct WalCase {
   [[nodiscard]] std::string verdict() const {
     const postgres::SharedHistory shared = postgres::shared_history(
         position, server, {[&] { return history; }, [&] { return slot; }, [&](postgres::Lsn) { return first; }});
-    return std::to_string(shared.known / 0x100) + ' ' + std::to_string(shared.safe_resume_lsn / 0x100) +
+    return std::to_string(shared.fully_read_lsn / 0x100) + ' ' + std::to_string(shared.safe_resume_lsn / 0x100) +
            (shared.has_diverged ? " diverged" : "");
   }
 
   logs::LogPosition position{
-      .server = "77 timeline 2",
-      .node = "monday",
-      .at = "0/300",
-      .transaction = "0/200",
-      .committed = Timestamp{std::chrono::sys_days{std::chrono::year{2000} / 1 / 1}} + Duration{kCommitTime}};
+      .server_identity = "77 timeline 2",
+      .server_instance = "monday",
+      .log_coordinate = "0/300",
+      .last_transaction = "0/200",
+      .last_commit_time = Timestamp{std::chrono::sys_days{std::chrono::year{2000} / 1 / 1}} + Duration{kCommitTime}};
   postgres::ServerIdentity server{"77", 2, 0x900, "monday"};
   postgres::ReplicationSlot::State slot{.has_slot = true, .confirmed_flush_lsn = 0x100};
   std::optional<postgres::BeginMessage> first;
@@ -34,14 +34,14 @@ struct WalCase {
 }  // namespace
 
 TEST_CASE_METHOD(WalCase, "wal: a position is valid on a server that has not restarted since") {
-  server.end = GENERATE(0x300U, 0x900U);
-  if (GENERATE(false, true)) position.node.clear();  // Version 0.2 did not record it.
+  server.flushed_lsn = GENERATE(0x300U, 0x900U);
+  if (GENERATE(false, true)) position.server_instance.clear();  // Version 0.2 did not record it.
   CHECK(verdict() == "3 3");
 }
 
 TEST_CASE_METHOD(WalCase, "wal: a log that ends before the last transaction read is detected as diverged") {
   server.postmaster_start_time = GENERATE("monday", "tuesday");
-  server.end = GENERATE(0x100U, 0x200U);
+  server.flushed_lsn = GENERATE(0x100U, 0x200U);
   slot.has_slot = false;
   CHECK(verdict() == "0 0 diverged");
 }
@@ -65,7 +65,7 @@ TEST_CASE_METHOD(WalCase,
   SECTION("it is gone") { slot.has_slot = false; }
   SECTION("it is invalid") { slot.is_invalidated = true; }
   SECTION("it has passed it") { slot.confirmed_flush_lsn = 0x201; }
-  SECTION("the position has no time") { position.committed = {}; }
+  SECTION("the position has no time") { position.last_commit_time = {}; }
   CHECK(verdict() == "3 0");
 }
 
@@ -91,7 +91,7 @@ TEST_CASE_METHOD(WalCase,
   logs::LogPosition other = position;
   CHECK(postgres::may_advance_slot(position, other, 0x300));
   CHECK_FALSE(postgres::may_advance_slot(position, other, 0x301));
-  GENERATE(false, true) ? void(other.reads_existing = true) : void(other.node = "tuesday");
+  GENERATE(false, true) ? void(other.reads_existing_rows = true) : void(other.server_instance = "tuesday");
   CHECK_FALSE(postgres::may_advance_slot(position, other, 0));
   CHECK_FALSE(postgres::may_advance_slot(other, position, 0));
 }

@@ -15,7 +15,7 @@ namespace {
 
 /// Pauses, resumes or probes the route or subscription that the body names, or all of them, and audits the change.
 template <DestinationCommand::Kind kKind>
-HttpResponse command_destination(const Context& context, const Call& call) {
+HttpResponse control_destination(const Context& context, const Call& call) {
   constexpr auto kVerbs = std::to_array<std::string_view>({"pause", "resume", "try"});
   const Fields body = kKind == DestinationCommand::Kind::pause
                           ? read_body(call.request.body, {"route", "all", "reason"})
@@ -88,9 +88,9 @@ HttpResponse route_history(const Context& context, const Call& call) {
 constexpr auto kControlEndpoints = std::to_array<Endpoint>({
     {"GET", "/api/v1/relays", Role::read, list_relays},
     {"GET", "/api/v1/routes/history", Role::read, route_history},
-    {"POST", "/api/v1/routes/pause", Role::operate, command_destination<DestinationCommand::Kind::pause>},
-    {"POST", "/api/v1/routes/resume", Role::operate, command_destination<DestinationCommand::Kind::resume>},
-    {"POST", "/api/v1/routes/try", Role::operate, command_destination<DestinationCommand::Kind::try_now>},
+    {"POST", "/api/v1/routes/pause", Role::operate, control_destination<DestinationCommand::Kind::pause>},
+    {"POST", "/api/v1/routes/resume", Role::operate, control_destination<DestinationCommand::Kind::resume>},
+    {"POST", "/api/v1/routes/try", Role::operate, control_destination<DestinationCommand::Kind::try_now>},
 });
 
 }  // namespace

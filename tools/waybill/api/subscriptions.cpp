@@ -64,8 +64,8 @@ HttpResponse answer_or_refuse(const Context& context, const Call& call) {
     return kAnswer(context, call);
   } catch (const SubscriptionRefusal& refusal) {
     using Reason = SubscriptionRefusal::Reason;
-    if (refusal.why() == Reason::unknown) return error_response(404, "no_such_subscription", refusal.what());
-    return error_response(409, refusal.why() == Reason::name_taken ? "name_taken" : "configured", refusal.what());
+    if (refusal.reason() == Reason::not_found) return error_response(404, "no_such_subscription", refusal.what());
+    return error_response(409, refusal.reason() == Reason::name_taken ? "name_taken" : "configured", refusal.what());
   }
 }
 
@@ -88,7 +88,7 @@ StoreCounts current_subscription_counts(const Context& context) {
 }
 
 /// Returns a subscription's JSON. It has counts only if the count at the time `counted` has included the subscription.
-nlohmann::ordered_json listed_subscription(const SubscriptionStats& one, Timestamp counted, const Caller& caller) {
+nlohmann::ordered_json subscription_list_entry(const SubscriptionStats& one, Timestamp counted, const Caller& caller) {
   const bool is_counted = counted != Timestamp{} && counted >= one.created;
   return subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counted : SystemClock{}.now(),
                            caller.may(Role::manage));
@@ -97,15 +97,14 @@ nlohmann::ordered_json listed_subscription(const SubscriptionStats& one, Timesta
 HttpResponse list_subscriptions(const Context& context, const Call& call) {
   const Fields& query = call.request.query;
   check_names(query, {"search", "limit", "offset"});
-  const SubscriptionListing listing{read_text(query, "search").value_or(""),
-                                    read_number(query, "offset", {0, SIZE_MAX}),
-                                    read_number(query, "limit", {0, SIZE_MAX})};
+  const SubscriptionQuery listing{read_text(query, "search").value_or(""), read_number(query, "offset", {0, SIZE_MAX}),
+                                  read_number(query, "limit", {0, SIZE_MAX})};
   StoreCounts counts = current_subscription_counts(context);
   const std::size_t total =
       query.empty() ? counts.subscriptions.size() : filter_sort_and_paginate(counts.subscriptions, listing);
   auto list = nlohmann::ordered_json::array();
   for (const SubscriptionStats& one : counts.subscriptions)
-    list.push_back(listed_subscription(one, counts.time, call.caller));
+    list.push_back(subscription_list_entry(one, counts.time, call.caller));
   nlohmann::ordered_json answer{{"subscriptions", std::move(list)}};
   if (!query.empty()) answer["total"] = total;
   if (call.caller.may(Role::manage)) answer["allow_destination"] = context.destinations.globs();
@@ -120,9 +119,10 @@ HttpResponse show_subscription(const Context& context, const Call& call) {
   const StoreCounts counts = current_subscription_counts(context);
   for (const SubscriptionStats& one : counts.subscriptions)
     if (one.subscription.name == call.arguments.front())
-      return object_response(listed_subscription(one, counts.time, call.caller));
+      return object_response(subscription_list_entry(one, counts.time, call.caller));
   // This refuses the name, unless the subscription has been added just now.
-  return object_response(listed_subscription({.subscription = subscription_of_call(context, call)}, {}, call.caller));
+  return object_response(
+      subscription_list_entry({.subscription = subscription_of_call(context, call)}, {}, call.caller));
 }
 
 /// Writes the subscription's name and `audited` to the audit log, and answers with the saved subscription.
@@ -133,7 +133,7 @@ HttpResponse answer_saved(const Context& context, const Call& call, std::string_
   context.audit.tell({call.caller.name, operation, json_text(line), saved.changed ? 1U : 0U});
   nlohmann::ordered_json answer = subscription_json(saved.subscription, nullptr, SystemClock{}.now(), true);
   answer["changed"] = saved.changed;
-  if (!saved.secret.empty()) answer["secret"] = saved.secret;
+  if (!saved.generated_secret.empty()) answer["secret"] = saved.generated_secret;
   return object_response(answer);
 }
 
@@ -178,7 +178,7 @@ HttpResponse remove_subscription(const Context& context, const Call& call) {
 HttpResponse pause_subscription(const Context& context, const Call& call) {
   const std::string reason = read_text(subscription_parameters(call, {"reason"}), "reason").value_or("");
   const SaveResult saved = with_manager(context, [&](SubscriptionManager& manager) {
-    return manager.apply(call.arguments.front(), {.by = call.caller.name, .reason = reason});
+    return manager.pause_or_resume(call.arguments.front(), {.by = call.caller.name, .reason = reason});
   });
   return answer_saved(context, call, "subscriptions pause", saved, {{"reason", reason}});
 }
@@ -186,12 +186,13 @@ HttpResponse pause_subscription(const Context& context, const Call& call) {
 HttpResponse resume_subscription(const Context& context, const Call& call) {
   (void)subscription_parameters(call, {});
   const SaveResult saved = with_manager(context, [&](SubscriptionManager& manager) {
-    return manager.apply(call.arguments.front(), {.kind = DestinationCommand::Kind::resume, .by = call.caller.name});
+    return manager.pause_or_resume(call.arguments.front(),
+                                   {.kind = DestinationCommand::Kind::resume, .by = call.caller.name});
   });
   return answer_saved(context, call, "subscriptions resume", saved);
 }
 
-HttpResponse rotate_subscription(const Context& context, const Call& call) {
+HttpResponse rotate_subscription_secret(const Context& context, const Call& call) {
   const Fields body = subscription_parameters(call, {"overlap", "secret"});
   const Duration overlap = parse_secret_overlap(read_text(body, "overlap"));
   const SaveResult saved = with_manager(context, [&](SubscriptionManager& manager) {
@@ -240,7 +241,7 @@ constexpr auto kSubscriptionEndpoints = std::to_array<Endpoint>({
     {"POST", "/api/v1/subscriptions", Role::manage, answer_or_refuse<add_subscription>},
     {"POST", "/api/v1/subscriptions/{name}/pause", Role::manage, answer_or_refuse<pause_subscription>},
     {"POST", "/api/v1/subscriptions/{name}/resume", Role::manage, answer_or_refuse<resume_subscription>},
-    {"POST", "/api/v1/subscriptions/{name}/rotate", Role::manage, answer_or_refuse<rotate_subscription>},
+    {"POST", "/api/v1/subscriptions/{name}/rotate", Role::manage, answer_or_refuse<rotate_subscription_secret>},
     {"POST", "/api/v1/subscriptions/{name}/test", Role::manage, answer_or_refuse<test_subscription>, nullptr,
      worker_load_of_test_delivery},
     {"POST", "/api/v1/subscriptions/{name}/replay", Role::manage, answer_or_refuse<replay_to_subscription>, nullptr,

@@ -25,7 +25,7 @@ HttpResponse answer_failure_groups(const Context& context, const Call& call) {
   const FailureGroups found =
       context.stores.use([&](IEventRepository& store) { return group_failures(store, search, by, limit); });
   auto groups = nlohmann::ordered_json::array();
-  for (const FailureGroup& group : found.groups) groups.push_back(group_json(group));
+  for (const FailureGroup& group : found.groups) groups.push_back(failure_group_json(group));
   return object_response(
       {{"groups", std::move(groups)}, {"others", found.others}, {"relay_listed", context.stores.use(is_relay_listed)}});
 }

@@ -219,16 +219,16 @@ WorkloadSizes WorkloadSizes::quick() {
   sizes.append_1_events = 50;
   sizes.batch_100_events = 1000;
   sizes.batch_1000_events = 2000;
-  sizes.finished = sizes.pending = 50'000;
-  sizes.dead = sizes.future = 5'000;
-  sizes.blocked = 1000;
-  sizes.followers = 20;
+  sizes.finished_rows = sizes.pending_rows = 50'000;
+  sizes.dead_rows = sizes.not_yet_due_rows = 5'000;
+  sizes.blocked_aggregates = 1000;
+  sizes.events_behind_head = 20;
   sizes.unblocked_events = 5000;
   sizes.latency_samples = 200;
   sizes.idle_seconds = 1;
   sizes.contention_seconds = 1;
-  sizes.group = 400;
-  sizes.drain = 50'000;
+  sizes.group_commit_events = 400;
+  sizes.drain_events = 50'000;
   return sizes;
 }
 
@@ -237,7 +237,7 @@ void Context::progress(const std::string& text) const {
 }
 
 std::string Context::program() const {
-  return options.command.empty() ? std::filesystem::read_symlink("/proc/self/exe").string() : options.command;
+  return options.program_path.empty() ? std::filesystem::read_symlink("/proc/self/exe").string() : options.program_path;
 }
 
 std::filesystem::path Context::new_store(const std::string& stem) {
@@ -246,7 +246,7 @@ std::filesystem::path Context::new_store(const std::string& stem) {
   return file;
 }
 
-std::span<const BenchmarkInfo> measures() noexcept { return kBenchmarkInfos; }
+std::span<const BenchmarkInfo> benchmarks() noexcept { return kBenchmarkInfos; }
 
 int run(const BenchOptions& options, std::ostream& out) {
   const BenchStoreFactory store(Url::parse(options.store));

@@ -16,7 +16,7 @@ struct BenchOptions {
   bool quick{false};                             ///< --quick uses smaller counts and takes under a minute.
   unsigned rounds{0};                            ///< --rounds N, from 1 to 99. 0 means 7, or 3 with `quick`.
   bool json{false};                              ///< --json prints one object in place of the table.
-  std::string command;                           ///< The waybill program to measure. If empty, it is this one.
+  std::string program_path;                      ///< The waybill program to measure. If empty, it is this one.
   std::ostream* progress{nullptr};               ///< Gets one line that is rewritten, so pass only a terminal.
   std::vector<std::string> brokers{};            ///< --broker URL. The measure `brokers` sends its events there.
 };
@@ -26,7 +26,7 @@ struct BenchmarkInfo {
   std::string_view help;
 };
 /// Returns the measures that --only accepts, in the order in which they run.
-[[nodiscard]] std::span<const BenchmarkInfo> measures() noexcept;
+[[nodiscard]] std::span<const BenchmarkInfo> benchmarks() noexcept;
 
 /// Measures and writes the report to `out`. Returns the exit status: 0 done, whether or not a goal was reached; 1 ended
 /// by SIGINT or SIGTERM, with what was measured until then. Leaves no file behind. Call it with no other thread running

@@ -28,8 +28,8 @@ class TimedLoop {
   }
   void open() { loop_ = open_loop_(); }
 
-  void turn(const Comparison& comparison, std::span<const NewEvent> events) {
-    run_and_measure([&] { comparison.turn(*loop_, events); });
+  void run_turn(const Comparison& comparison, std::span<const NewEvent> events) {
+    run_and_measure([&] { comparison.run_turn(*loop_, events); });
     usage_.events += events.size();
   }
 
@@ -82,11 +82,11 @@ std::optional<TimedLoop> naive_side(const Context& context, const std::filesyste
 ComparedStoreFiles create_empty_stores(Context& context) {
   ComparedStoreFiles files{context.new_store("ours"), context.workspace.unique_path("naive")};
 #ifdef WAYBILL_WITH_SQLITE
-  if (context.store.is_sqlite()) NaiveLoop::create(files.naive);
+  if (context.store.is_sqlite()) NaiveLoop::create(files.baseline_file);
 #endif
   if (DatabaseServer* server = context.store.server()) {
-    server->create(files.naive);
-    server->create_baseline(files.naive);
+    server->create(files.baseline_file);
+    server->create_baseline(files.baseline_file);
   }
   return files;
 }
@@ -97,11 +97,11 @@ void run_alternating_turns(Context& context, const Comparison& comparison, unsig
                            std::optional<TimedLoop>& naive) {
   for (std::size_t turn = 0; turn < context.sizes.turns_per_round; ++turn) {
     check_interrupt();
-    const std::vector<NewEvent> events = context.samples.many(comparison.events_per_turn);
+    const std::vector<NewEvent> events = context.generator.next_events(comparison.events_per_turn);
     const bool ours_first = (turn + round) % 2 == 0;
-    if (ours_first) ours.turn(comparison, events);
-    if (naive) naive->turn(comparison, events);
-    if (!ours_first) ours.turn(comparison, events);
+    if (ours_first) ours.run_turn(comparison, events);
+    if (naive) naive->run_turn(comparison, events);
+    if (!ours_first) ours.run_turn(comparison, events);
   }
 }
 
@@ -109,8 +109,8 @@ std::vector<double> values_per_round(const std::vector<RoundResult>& rounds, boo
                                      const std::function<double(const ResourceUsage&)>& get) {
   std::vector<double> list;
   for (const RoundResult& round : rounds) {
-    if (ours) list.push_back(get(round.ours));
-    if (!ours && round.naive) list.push_back(get(*round.naive));
+    if (ours) list.push_back(get(round.waybill_usage));
+    if (!ours && round.baseline_usage) list.push_back(get(*round.baseline_usage));
   }
   return list;
 }
@@ -121,7 +121,7 @@ std::string cost_note(const Measurement& line) {
       if (key == name) return value;
     return 0.0;
   };
-  if (!line.other) return formatted("CPU %.1f us/event", detail("ours_cpu_us_per_event"));
+  if (!line.baseline_value) return formatted("CPU %.1f us/event", detail("ours_cpu_us_per_event"));
   return formatted("CPU %.1f against %.1f us/event, written %.1f against %.1f KB/event",
                    detail("ours_cpu_us_per_event"), detail("naive_cpu_us_per_event"),
                    detail("ours_wchar_per_event") / 1e3, detail("naive_wchar_per_event") / 1e3);
@@ -135,20 +135,20 @@ std::vector<RoundResult> run_rounds(Context& context, const Comparison& comparis
     context.progress(comparison.title + ": round " + std::to_string(round + 1) + " of " +
                      std::to_string(context.rounds));
     const ComparedStoreFiles files = comparison.files ? *comparison.files : create_empty_stores(context);
-    TimedLoop ours(waybill_loop_opener(context, files.ours));
-    std::optional<TimedLoop> naive = naive_side(context, files.naive);
+    TimedLoop ours(waybill_loop_opener(context, files.waybill_file));
+    std::optional<TimedLoop> naive = naive_side(context, files.baseline_file);
     ours.prepare(comparison.prepare);
     if (naive) naive->prepare(comparison.prepare);
     ours.open();
     if (naive) naive->open();
     run_alternating_turns(context, comparison, round, ours, naive);
     RoundResult result;
-    result.ours = ours.close();
-    if (naive) result.naive = naive->close();
+    result.waybill_usage = ours.close();
+    if (naive) result.baseline_usage = naive->close();
     rounds.push_back(result);
     if (comparison.files) continue;
-    context.store.remove(files.ours);
-    context.store.remove(files.naive);
+    context.store.remove(files.waybill_file);
+    context.store.remove(files.baseline_file);
   }
   return rounds;
 }
@@ -160,7 +160,7 @@ Measurement measurement_of_rounds(const Comparison& comparison, const std::vecto
                                    : compare_rates(comparison.name, comparison.title, ours, naive, "naive");
   const auto add = [&](const std::string& name, const std::function<double(const ResourceUsage&)>& get) {
     line.details.emplace_back("ours_" + name, median(values_per_round(rounds, true, get)));
-    if (line.other) line.details.emplace_back("naive_" + name, median(values_per_round(rounds, false, get)));
+    if (line.baseline_value) line.details.emplace_back("naive_" + name, median(values_per_round(rounds, false, get)));
   };
   add("cpu_us_per_event", [](const ResourceUsage& effort) { return effort.per_event(effort.cpu_seconds * 1e6); });
   add("wchar_per_event",

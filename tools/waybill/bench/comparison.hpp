@@ -17,7 +17,7 @@ struct Comparison {
   std::string name;
   std::string title;
   std::size_t events_per_turn{2000};
-  std::function<void(OutboxLoop&, std::span<const NewEvent>)> turn{};
+  std::function<void(OutboxLoop&, std::span<const NewEvent>)> run_turn{};
   /// Fills the store before the timing starts, on a connection of its own. It may be empty.
   std::function<void(OutboxLoop&)> prepare{};
   /// If set, all rounds work on these files and keep them. Otherwise each round gets new files.

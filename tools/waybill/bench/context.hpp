@@ -17,28 +17,28 @@
 
 namespace waybill::bench {
 
-/// The numbers of events, rows and seconds that the benchmarks use. `finished` to `future` are the rows of each RowKind
-/// in a table with a long history. `blocked` counts the aggregates whose first event has failed, and `followers` the
-/// later events that wait behind it.
+/// The numbers of events, rows and seconds that the benchmarks use. `finished_rows` to `not_yet_due_rows` are the rows
+/// of each RowKind in a table with a long history. `blocked_aggregates` counts the aggregates whose first event has
+/// failed, and `events_behind_head` the later events that wait behind it.
 struct WorkloadSizes {
   std::size_t turns_per_round{10};  ///< The turns that each side gets in a round.
   std::size_t append_1_events{200};
   std::size_t batch_100_events{2000};  ///< The events of one turn.
   std::size_t batch_1000_events{4000};
-  std::uint64_t finished{1'000'000};
-  std::uint64_t pending{1'000'000};
-  std::uint64_t dead{100'000};
-  std::uint64_t future{100'000};
-  std::size_t claims{20};  ///< Per round.
-  std::size_t blocked{10'000};
-  std::size_t followers{50};  ///< Per blocked aggregate.
+  std::uint64_t finished_rows{1'000'000};
+  std::uint64_t pending_rows{1'000'000};
+  std::uint64_t dead_rows{100'000};
+  std::uint64_t not_yet_due_rows{100'000};
+  std::size_t claims_per_round{20};  ///< Per round.
+  std::size_t blocked_aggregates{10'000};
+  std::size_t events_behind_head{50};  ///< Per blocked aggregate.
   std::size_t unblocked_events{50'000};
   std::size_t latency_samples{1000};
   int idle_seconds{4};
   int contention_seconds{3};
-  std::size_t group{2000};  ///< The events of all producers together.
+  std::size_t group_commit_events{2000};  ///< The events of all producers together.
   /// The backlog of the benchmarks that drain a store. Several use only a fraction of it.
-  std::uint64_t drain{1'000'000};
+  std::uint64_t drain_events{1'000'000};
 
   [[nodiscard]] static WorkloadSizes quick();
 };
@@ -57,15 +57,15 @@ struct ResourceUsage {
 };
 
 struct RoundResult {
-  ResourceUsage ours;
-  std::optional<ResourceUsage> naive;
+  ResourceUsage waybill_usage;
+  std::optional<ResourceUsage> baseline_usage;
 };
 
 /// The stores of the two sides. Those that stores_with_history() builds on first use have many finished rows, and
 /// optionally unfinished ones.
 struct ComparedStoreFiles {
-  std::filesystem::path ours;
-  std::filesystem::path naive;
+  std::filesystem::path waybill_file;
+  std::filesystem::path baseline_file;
   bool has_unfinished_rows{false};
 };
 
@@ -78,10 +78,10 @@ struct Context {
   WorkloadSizes sizes;
   unsigned rounds{7};
   bool full_sync{true};
-  EventGenerator samples{};
+  EventGenerator generator{};
   /// The results of the comparisons that have run, by name. The benchmark `bytes` reports from them.
   std::map<std::string, std::vector<RoundResult>> rounds_by_comparison{};
-  std::optional<ComparedStoreFiles> history{};
+  std::optional<ComparedStoreFiles> history_stores{};
 
   void progress(const std::string& text) const;
   /// Returns the path of the waybill command, for measures of the whole program.
@@ -89,7 +89,7 @@ struct Context {
   /// Creates an empty store under a new name in the workspace, and returns its path.
   [[nodiscard]] std::filesystem::path new_store(const std::string& stem);
   /// Adds a line to the report. The reference is valid until the next line is added.
-  Measurement& add(Measurement line) { return report.measurements.emplace_back(std::move(line)); }
+  Measurement& add_measurement(Measurement line) { return report.measurements.emplace_back(std::move(line)); }
 };
 
 }  // namespace waybill::bench

@@ -80,13 +80,13 @@ void add_drain_round(Context& context, bool write_once, std::uint64_t events, Dr
   const std::filesystem::path file = context.new_store("drain");
   const DatabaseServer* server = context.store.server();
   const auto server_cpu_seconds = [&] {
-    return server != nullptr ? server->cpu_seconds_after_flush(file) : std::nullopt;
+    return server != nullptr ? server->cpu_seconds_once_idle(file) : std::nullopt;
   };
   const auto each = [events](double seconds) { return seconds * 1e6 / static_cast<double>(events); };
   std::uint64_t done = 0;
   for (WaybillLoop producer(context.store.open(file)); done < events; done += 1000) {
     check_interrupt();
-    producer.append(context.samples.many(1000));
+    producer.append(context.generator.next_events(1000));
   }
   const std::optional<double> server_before = server_cpu_seconds();
   const double before = cpu_seconds();
@@ -106,7 +106,7 @@ void add_drain_round(Context& context, bool write_once, std::uint64_t events, Dr
 }  // namespace
 
 void measure_drain(Context& context) {
-  const std::uint64_t events = context.sizes.drain / 10;
+  const std::uint64_t events = context.sizes.drain_events / 10;
   DrainRounds usual;
   DrainRounds once;
   for (unsigned round = 0; round < context.rounds; ++round) {
@@ -114,16 +114,16 @@ void measure_drain(Context& context) {
     add_drain_round(context, false, events, usual);
     add_drain_round(context, true, events, once);
   }
-  context.add(compare_rates(
+  context.add_measurement(compare_rates(
       "drain", "relay --overlap --write-once", once.rates, usual.rates, "without the flag", {},
       "against the same without --write-once; " + std::to_string(events) + " events, until all rows are written"));
   const auto add_cpu = [&](const char* title, const std::vector<double>& with, const std::vector<double>& without) {
-    Measurement& line = context.add({"drain", title, "us/event"});
+    Measurement& line = context.add_measurement({"drain", title, "us/event"});
     if (with.empty() || without.empty()) {
       line.note = "can't tell: the server's process is not on this machine, or can't be read";
       return;
     }
-    line.ours = median(with);
+    line.waybill_value = median(with);
     line.set_baseline_cost(median(without), "without the flag");
   };
   add_cpu("the relay's CPU for it", once.relay_cpu_us, usual.relay_cpu_us);

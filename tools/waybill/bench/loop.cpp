@@ -29,7 +29,7 @@ ClaimRequest claim_request(std::size_t limit) {
   return request;
 }
 
-std::vector<Settlement> delivered(std::span<const Event> events) {
+std::vector<Settlement> delivered_settlements(std::span<const Event> events) {
   std::vector<Settlement> outcomes;
   outcomes.reserve(events.size());
   for (const Event& event : events) {
@@ -43,7 +43,7 @@ std::vector<Settlement> delivered(std::span<const Event> events) {
 void deliver_event_count(OutboxLoop& loop, std::size_t events, std::size_t batch) {
   for (std::size_t done = 0; done < events;) {
     check_interrupt();
-    const std::size_t claimed = loop.relay(std::min(batch, events - done));
+    const std::size_t claimed = loop.relay_batch(std::min(batch, events - done));
     if (claimed == 0) throw std::runtime_error("a claim came back empty although events are waiting");
     done += claimed;
   }
@@ -60,11 +60,11 @@ void WaybillLoop::append(std::span<const NewEvent> events) {
     if (result.status != AppendStatus::inserted) throw std::runtime_error("the store refused a fresh event");
 }
 
-std::size_t WaybillLoop::relay(std::size_t limit) {
+std::size_t WaybillLoop::relay_batch(std::size_t limit) {
   const ExchangeResult result = repository_->exchange(pending_settlements_, claim_request(limit));
   for (const SettleStatus status : result.settled)
     if (status != SettleStatus::applied) throw std::runtime_error("the store fenced a valid settlement");
-  pending_settlements_ = delivered(result.claimed.events);
+  pending_settlements_ = delivered_settlements(result.claimed.events);
   return pending_settlements_.size();
 }
 

@@ -28,8 +28,8 @@ class OutboxLoop {
   /// Appends the events in one transaction.
   virtual void append(std::span<const NewEvent> events) = 0;
   /// Runs one step of a relay whose transport accepts everything, and returns the number of claimed events.
-  virtual std::size_t relay(std::size_t limit) = 0;
-  /// Settles what the last relay() claimed and has not settled yet.
+  virtual std::size_t relay_batch(std::size_t limit) = 0;
+  /// Settles what the last relay_batch() claimed and has not settled yet.
   virtual void finish() = 0;
 };
 
@@ -38,7 +38,7 @@ class WaybillLoop final : public OutboxLoop {
  public:
   explicit WaybillLoop(std::unique_ptr<IEventRepository> repository) : repository_(std::move(repository)) {}
   void append(std::span<const NewEvent> events) override;
-  std::size_t relay(std::size_t limit) override;
+  std::size_t relay_batch(std::size_t limit) override;
   void finish() override;
   [[nodiscard]] IEventRepository& repository() noexcept { return *repository_; }
 
@@ -73,7 +73,7 @@ class BenchStoreFactory {
 
 [[nodiscard]] ClaimRequest claim_request(std::size_t limit);
 /// Returns settlements that record all the events as delivered.
-[[nodiscard]] std::vector<Settlement> delivered(std::span<const Event> events);
+[[nodiscard]] std::vector<Settlement> delivered_settlements(std::span<const Event> events);
 /// Claims and settles exactly `events` events. Throws std::runtime_error if the backlog has fewer.
 void deliver_event_count(OutboxLoop& loop, std::size_t events, std::size_t batch);
 /// Returns `url` with the option set to `value`, in place of any value that it had.

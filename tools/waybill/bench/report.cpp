@@ -39,8 +39,8 @@ std::string padded(const std::string& text, std::size_t width, bool right) {
 
 Row row_of(const Measurement& line) {
   return {line.title,
-          with_unit(line.ours, line.unit),
-          with_unit(line.other, line.unit),
+          with_unit(line.waybill_value, line.unit),
+          with_unit(line.baseline_value, line.unit),
           ratio_text(line),
           goal_text(line),
           line.goal ? (line.is_goal_reached() ? "yes" : "NO") : "-"};
@@ -60,13 +60,13 @@ std::string join(const Row& row, const std::array<std::size_t, kColumnCount>& wi
 bool Measurement::is_goal_reached() const {
   if (!goal) return true;
   if (goal->kind == Goal::Kind::ratio_at_least) return ratio && ratio->median >= goal->limit;
-  return ours && *ours < goal->limit;
+  return waybill_value && *waybill_value < goal->limit;
 }
 
 void Measurement::set_baseline_cost(double baseline, std::string baseline_is) {
-  other = baseline;
+  baseline_value = baseline;
   baseline_label = std::move(baseline_is);
-  if (const double cost = ours.value_or(0); cost > 0) ratio = median_and_range_of({baseline / cost});
+  if (const double cost = waybill_value.value_or(0); cost > 0) ratio = median_and_range_of({baseline / cost});
 }
 
 Measurement compare_rates(std::string name, std::string title, const std::vector<double>& ours,
@@ -75,7 +75,7 @@ Measurement compare_rates(std::string name, std::string title, const std::vector
   std::vector<double> ratios;
   for (std::size_t round = 0; round < ours.size(); ++round) ratios.push_back(ours[round] / other[round]);
   Measurement line{std::move(name), std::move(title), "events/s", median(ours), goal, std::move(note)};
-  line.other = median(other);
+  line.baseline_value = median(other);
   line.baseline_label = std::move(baseline_label);
   line.ratio = median_and_range_of(ratios);
   return line;
@@ -108,9 +108,9 @@ std::string to_json(const Report& report) {
   for (const RunCondition& condition : report.conditions) json["conditions"][condition.name] = condition.value;
   json["measures"] = nlohmann::ordered_json::array();
   for (const Measurement& line : report.measurements) {
-    nlohmann::ordered_json entry{{"measure", line.name}, {"title", line.title}, {"unit", line.unit}};
-    entry["ours"] = line.ours ? nlohmann::ordered_json(*line.ours) : nlohmann::ordered_json();
-    if (line.other) entry["other"] = {{"is", line.baseline_label}, {"value", *line.other}};
+    nlohmann::ordered_json entry{{"measure", line.benchmark_name}, {"title", line.title}, {"unit", line.unit}};
+    entry["ours"] = line.waybill_value ? nlohmann::ordered_json(*line.waybill_value) : nlohmann::ordered_json();
+    if (line.baseline_value) entry["other"] = {{"is", line.baseline_label}, {"value", *line.baseline_value}};
     if (line.ratio)
       entry["ratio"] = {{"median", line.ratio->median}, {"min", line.ratio->min}, {"max", line.ratio->max}};
     if (line.goal) {

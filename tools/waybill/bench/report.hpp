@@ -13,7 +13,7 @@
 namespace waybill::bench {
 
 /// The target of a measurement. at_least() bounds Measurement::ratio, the factor by which Waybill beats the baseline,
-/// so at_least(0.5) allows it to be half as good. below() bounds Measurement::ours, in the line's own unit.
+/// so at_least(0.5) allows it to be half as good. below() bounds Measurement::waybill_value, in the line's own unit.
 struct Goal {
   enum class Kind { ratio_at_least, value_below };
   Kind kind{Kind::ratio_at_least};
@@ -25,13 +25,13 @@ struct Goal {
 
 /// One line of the table.
 struct Measurement {
-  std::string name;  ///< The measure that the line belongs to, as --only names it.
+  std::string benchmark_name;  ///< The measure that the line belongs to, as --only names it.
   std::string title;
   std::string unit{};  ///< The unit of `ours` and `other`.
-  std::optional<double> ours{};
+  std::optional<double> waybill_value{};
   std::optional<Goal> goal{};
-  std::string note{};             ///< The table prints it below the line.
-  std::optional<double> other{};  ///< The result of the baseline that `baseline_label` names.
+  std::string note{};                      ///< The table prints it below the line.
+  std::optional<double> baseline_value{};  ///< The result of the baseline that `baseline_label` names.
   std::string baseline_label{"naive"};
   std::optional<MedianAndRange> ratio{};                  ///< Above 1, waybill is better than the baseline.
   std::vector<std::pair<std::string, double>> details{};  ///< Only JSON shows them. Each key includes its unit.

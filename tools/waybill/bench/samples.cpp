@@ -26,7 +26,7 @@ std::uint64_t EventGenerator::random() {
   return z ^ (z >> 31U);
 }
 
-NewEvent EventGenerator::one() {
+NewEvent EventGenerator::next_event() {
   return next_event_of_aggregate("order-" + std::to_string(random() % kAggregateCount));
 }
 
@@ -49,16 +49,16 @@ NewEvent EventGenerator::next_event_of_aggregate(std::string aggregate_id) {
   return event;
 }
 
-std::vector<NewEvent> EventGenerator::many(std::size_t count) {
+std::vector<NewEvent> EventGenerator::next_events(std::size_t count) {
   std::vector<NewEvent> events;
   events.reserve(count);
-  for (std::size_t i = 0; i < count; ++i) events.push_back(one());
+  for (std::size_t i = 0; i < count; ++i) events.push_back(next_event());
   return events;
 }
 
-std::vector<Event> EventGenerator::claimed(std::size_t count) {
+std::vector<Event> EventGenerator::next_claimed_events(std::size_t count) {
   std::vector<Event> events(count);
-  for (Event& event : events) static_cast<EventContent&>(event) = one();
+  for (Event& event : events) static_cast<EventContent&>(event) = next_event();
   return events;
 }
 

@@ -25,11 +25,11 @@ class EventGenerator {
  public:
   explicit EventGenerator(std::uint64_t first = kFirstSampleNumber, std::uint64_t seed = 1)
       : next_event_number_(first), random_state_(seed) {}
-  [[nodiscard]] NewEvent one();
+  [[nodiscard]] NewEvent next_event();
   [[nodiscard]] NewEvent next_event_of_aggregate(std::string aggregate_id);
-  [[nodiscard]] std::vector<NewEvent> many(std::size_t count);
-  /// Returns the same events as many(), in the form that a transport takes.
-  [[nodiscard]] std::vector<Event> claimed(std::size_t count);
+  [[nodiscard]] std::vector<NewEvent> next_events(std::size_t count);
+  /// Returns the same events as next_events(), in the form that a transport takes.
+  [[nodiscard]] std::vector<Event> next_claimed_events(std::size_t count);
 
  private:
   [[nodiscard]] std::uint64_t random();

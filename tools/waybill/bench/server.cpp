@@ -44,13 +44,13 @@ void DatabaseServer::fill(const File& file, const ServerFixtureRows& rows) const
   const std::string state = is_old ? rows.state + then + then : rows.state;
   std::vector<std::string> inserts;
   for (std::uint64_t done = 0; done < rows.count; done += kRowsAtOnce) {
-    const std::uint64_t last = rows.first + std::min(rows.count, done + kRowsAtOnce) - 1;
+    const std::uint64_t last = rows.first_row_number + std::min(rows.count, done + kRowsAtOnce) - 1;
     inserts.push_back(
         "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
         "publish_channel, topic, event_payload, publish_status, retry_count" +
-        columns + ") WITH RECURSIVE numbers (n) AS (SELECT " + std::to_string(rows.first + done) +
+        columns + ") WITH RECURSIVE numbers (n) AS (SELECT " + std::to_string(rows.first_row_number + done) +
         " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(last) +
-        ") SELECT CONCAT('FILL', LPAD(CONCAT(n), 16, '0')), 'ORDER', " + rows.aggregate +
+        ") SELECT CONCAT('FILL', LPAD(CONCAT(n), 16, '0')), 'ORDER', " + rows.aggregate_id_sql +
         ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', " + json_object_function() +
         "('n', n, 'note', REPEAT('x', 230)), " + state + " FROM numbers");
   }
@@ -58,7 +58,7 @@ void DatabaseServer::fill(const File& file, const ServerFixtureRows& rows) const
 }
 
 double DatabaseServer::time_statement(const File& file, const std::string& sql) const {
-  const Session session = connect(file);
+  const SqlRunner session = connect(file);
   const auto start = std::chrono::steady_clock::now();
   session(sql);
   return seconds_since(start);

@@ -16,12 +16,12 @@
 
 namespace waybill::bench {
 
-/// Describes outbox rows that fill() generates by SQL, numbered from `first` on.
+/// Describes outbox rows that fill() generates by SQL, numbered from `first_row_number` on.
 struct ServerFixtureRows {
-  std::uint64_t first{1};
+  std::uint64_t first_row_number{1};
   std::uint64_t count{0};
   /// An SQL expression for aggregate_id in terms of the row's number n, such as `CONCAT('order-', n % 100)`.
-  std::string aggregate;
+  std::string aggregate_id_sql;
   /// SQL for publish_status and retry_count, such as `2, 0` for a succeeded event.
   std::string state;
   /// How long ago the rows were created and updated. It may be off by the offset of the session's time zone.
@@ -34,7 +34,7 @@ class DatabaseServer {
  public:
   using File = std::filesystem::path;
   /// A connection. It runs a statement as a transaction of its own, and returns the rows. Thread-confined.
-  using Session = std::function<std::vector<std::vector<std::string>>(const std::string& sql)>;
+  using SqlRunner = std::function<std::vector<std::vector<std::string>>(const std::string& sql)>;
   virtual ~DatabaseServer() = default;
 
   /// Returns `mysql` or `postgres`.
@@ -52,15 +52,16 @@ class DatabaseServer {
   void fill(const File& file, const ServerFixtureRows& rows) const;
   /// Waits for the server to finish the background work that a bulk load causes: MySQL flushes its dirty pages, and
   /// PostgreSQL vacuums. A real table grows its history over weeks, so its claims do not compete with that work.
-  virtual void rest(const File& file) const = 0;
-  /// Calls rest(), and returns all CPU seconds of the server so far, or nullopt if its processes can't be read here.
-  [[nodiscard]] virtual std::optional<double> cpu_seconds_after_flush(const File& file) const = 0;
+  virtual void wait_until_idle(const File& file) const = 0;
+  /// Calls wait_until_idle(), and returns all CPU seconds of the server so far, or nullopt if its processes can't be
+  /// read here.
+  [[nodiscard]] virtual std::optional<double> cpu_seconds_once_idle(const File& file) const = 0;
   /// Opens a snapshot that lasts as long as the result.
   [[nodiscard]] virtual std::shared_ptr<void> hold_snapshot(const File& file) const = 0;
   [[nodiscard]] virtual std::uint64_t deadlocks(const File& file) const = 0;
   /// Returns the seconds that a statement takes on a connection that is open already.
   [[nodiscard]] double time_statement(const File& file, const std::string& sql) const;
-  [[nodiscard]] virtual Session connect(const File& file) const = 0;
+  [[nodiscard]] virtual SqlRunner connect(const File& file) const = 0;
 
  protected:
   [[nodiscard]] static std::string database_name_of(const File& file);

@@ -68,14 +68,15 @@ std::string backslash_escaped(std::string_view text, std::string_view special) {
 std::string choice_words(const OptionHelp& flag) { return CLI::detail::find_and_replace(flag.choices, "|", " "); }
 
 bool takes_file_path(const OptionHelp& flag) {
-  return flag.value == "FILE" || flag.value == "PATH" || flag.value == "PROGRAM" || flag.value.starts_with("DIR");
+  return flag.value_placeholder == "FILE" || flag.value_placeholder == "PATH" || flag.value_placeholder == "PROGRAM" ||
+         flag.value_placeholder.starts_with("DIR");
 }
 
 /// Writes a `case` branch for each flag that takes a value. Bash then offers the flag's choices, or else file names.
 /// `verb` is the start of the branch's pattern with its opening quote: `'relay` for one verb, or `*'` for any.
 void write_bash_values(std::ostream& out, const std::string& verb, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags)
-    if (!flag.value.empty())
+    if (!flag.value_placeholder.empty())
       out << "    " << verb << " --" << flag.name << "') words='" << choice_words(flag) << "' ;;\n";
 }
 
@@ -89,11 +90,11 @@ std::string bash_flags(const std::vector<OptionHelp>& flags) {
 /// leading `*` lets the flag be repeated.
 void write_zsh_flags(std::ostream& out, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags) {
-    std::string spec = (flag.is_repeatable ? "*--" : "--") + flag.name + (flag.value.empty() ? "[" : "=[") +
-                       backslash_escaped(flag.text, "[]") + "]";
+    std::string spec = (flag.is_repeatable ? "*--" : "--") + flag.name + (flag.value_placeholder.empty() ? "[" : "=[") +
+                       backslash_escaped(flag.description, "[]") + "]";
     const std::string others = takes_file_path(flag) ? "_files" : " ";
-    if (!flag.value.empty())
-      spec += ":" + backslash_escaped(flag.value, ":") + ":" +
+    if (!flag.value_placeholder.empty())
+      spec += ":" + backslash_escaped(flag.value_placeholder, ":") + ":" +
               (flag.choices.empty() ? others : "(" + choice_words(flag) + ")");
     std::erase(spec, '`');  // shell_word() would spend a subshell on it
     out << "      " << shell_word(spec) << "\n";
@@ -105,8 +106,8 @@ std::string fish_quoted(std::string_view text) { return "'" + backslash_escaped(
 void write_fish_flags(std::ostream& out, const std::string& condition, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags) {
     out << "complete -c waybill -n " << fish_quoted(condition) << " -l " << flag.name << " -d "
-        << fish_quoted(flag.text);
-    if (!flag.value.empty()) out << (takes_file_path(flag) ? " -rF" : " -x");
+        << fish_quoted(flag.description);
+    if (!flag.value_placeholder.empty()) out << (takes_file_path(flag) ? " -rF" : " -x");
     if (!flag.choices.empty()) out << " -a " << fish_quoted(choice_words(flag));
     out << "\n";
   }
@@ -117,11 +118,11 @@ void write_fish_flags(std::ostream& out, const std::string& condition, const std
 void write_bash_completion(std::ostream& out, const Completions& all) {
   std::string names = "help";
   out << kBashPrologue;
-  write_bash_values(out, "*'", all.common);
+  write_bash_values(out, "*'", all.common_flags);
   for (const VerbCompletion& verb : all.verbs) {
     names += " " + verb.name;
     write_bash_values(out, "'" + verb.name, verb.flags);
-    out << "    '" << verb.name << " '*) words='" << bash_flags(verb.flags) << bash_flags(all.common) << "' ;;\n";
+    out << "    '" << verb.name << " '*) words='" << bash_flags(verb.flags) << bash_flags(all.common_flags) << "' ;;\n";
   }
   out << "    ' ' | 'help '*) words='" << names << "' ;;\n" << kBashEpilogue;
 }
@@ -130,7 +131,7 @@ void write_zsh_completion(std::ostream& out, const Completions& all) {
   out << kZshPrologue << "  verbs=(\n      'help:describes a command'\n";
   for (const VerbCompletion& verb : all.verbs) out << "      " << shell_word(verb.name + ":" + verb.summary) << "\n";
   out << "  )\n  flags=(\n";
-  write_zsh_flags(out, all.common);
+  write_zsh_flags(out, all.common_flags);
   out << "  )\n  case $words[2] in\n";
   for (const VerbCompletion& verb : all.verbs) {
     out << "    " << verb.name << ") flags+=(\n";
@@ -144,7 +145,7 @@ void write_zsh_completion(std::ostream& out, const Completions& all) {
 void write_fish_completion(std::ostream& out, const Completions& all) {
   const std::string wants_verb = R"(__waybill_verb "" help)";
   out << kFishPrologue;
-  write_fish_flags(out, "not " + wants_verb, all.common);
+  write_fish_flags(out, "not " + wants_verb, all.common_flags);
   for (const VerbCompletion& verb : all.verbs) {
     const std::string has_verb = "__waybill_verb " + verb.name;
     out << "complete -c waybill -n " << fish_quoted(wants_verb) << " -a " << verb.name << " -d "

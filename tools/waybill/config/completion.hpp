@@ -18,7 +18,7 @@ struct VerbCompletion {
 
 struct Completions {
   std::vector<VerbCompletion> verbs;
-  std::vector<OptionHelp> common;
+  std::vector<OptionHelp> common_flags;
 };
 
 void write_bash_completion(std::ostream& out, const Completions& all);

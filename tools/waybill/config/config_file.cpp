@@ -97,11 +97,11 @@ class ConfigFile {
                                  const std::vector<std::string>& candidates) const;
   void check_table_keys(const toml::table& table, const std::string& place,
                         const std::vector<std::string>& names) const;
-  [[nodiscard]] std::vector<std::string> values(const toml::node& node) const;
-  [[nodiscard]] std::string value(const toml::node& node) const;
+  [[nodiscard]] std::vector<std::string> scalar_texts(const toml::node& node) const;
+  [[nodiscard]] std::string scalar_text(const toml::node& node) const;
   /// Returns the value of a key that takes one. The waits of `retry` may be a list.
   [[nodiscard]] std::string single_value_of(std::string_view key, const toml::node& node) const;
-  [[nodiscard]] const toml::table& section(const toml::node& node) const;
+  [[nodiscard]] const toml::table& require_table(const toml::node& node) const;
   [[nodiscard]] std::map<std::string, std::string> column_map(const toml::node* node) const;
   void read_status(const toml::node& node, StatusValues& status) const;
   [[nodiscard]] RouteOptions read_route(const toml::table& table) const;
@@ -157,7 +157,7 @@ void ConfigFile::check_names() const {
   }
 }
 
-std::string ConfigFile::value(const toml::node& node) const {
+std::string ConfigFile::scalar_text(const toml::node& node) const {
   if (const auto text = node.value_exact<std::string>()) return *text;
   if (const auto flag = node.value_exact<bool>()) return *flag ? "true" : "false";
   if (const auto number = node.value_exact<std::int64_t>()) return std::to_string(*number);
@@ -171,18 +171,18 @@ std::string ConfigFile::value(const toml::node& node) const {
 }
 
 std::string ConfigFile::single_value_of(std::string_view key, const toml::node& node) const {
-  if (key != kRetryKey) return value(node);
+  if (key != kRetryKey) return scalar_text(node);
   std::string waits;
-  for (const std::string& wait : values(node)) waits.append(waits.empty() ? "" : ",").append(wait);
+  for (const std::string& wait : scalar_texts(node)) waits.append(waits.empty() ? "" : ",").append(wait);
   return waits;
 }
 
-std::vector<std::string> ConfigFile::values(const toml::node& node) const {
+std::vector<std::string> ConfigFile::scalar_texts(const toml::node& node) const {
   std::vector<std::string> texts;
   if (const toml::array* list = node.as_array()) {
-    for (const toml::node& item : *list) texts.push_back(value(item));
+    for (const toml::node& item : *list) texts.push_back(scalar_text(item));
   } else {
-    texts.push_back(value(node));
+    texts.push_back(scalar_text(node));
   }
   return texts;
 }
@@ -196,12 +196,12 @@ void ConfigFile::apply_table_to_options(const toml::table* table, CLI::App& app)
       continue;
     CLI::Option* option = app.get_option_no_throw("--" + std::string{key.str()});
     if (option == nullptr || option->count() > 0 || (table == &root_ && !accepts_global_settings(*option))) continue;
-    set_option_values(*option, key == kRetryKey ? std::vector{single_value_of(key, node)} : values(node),
+    set_option_values(*option, key == kRetryKey ? std::vector{single_value_of(key, node)} : scalar_texts(node),
                       file_and_line_of(node));
   }
 }
 
-const toml::table& ConfigFile::section(const toml::node& node) const {
+const toml::table& ConfigFile::require_table(const toml::node& node) const {
   if (const toml::table* table = node.as_table()) return *table;
   fail(node, "this must be a section of its own, as [table.columns] is");
 }
@@ -211,17 +211,17 @@ const toml::table& ConfigFile::section(const toml::node& node) const {
 std::map<std::string, std::string> ConfigFile::column_map(const toml::node* node) const {
   std::map<std::string, std::string> column_map;
   if (node == nullptr) return column_map;
-  for (const auto& [key, inner] : section(*node)) {
+  for (const auto& [key, inner] : require_table(*node)) {
     // TOML reads header.NAME without quotes as a table.
     if (key.str() == "header") {
-      for (const auto& [name, one] : section(inner))
-        column_map.emplace(std::string(detail::kHeaderField).append(name.str()), value(one));
+      for (const auto& [name, one] : require_table(inner))
+        column_map.emplace(std::string(detail::kHeaderField).append(name.str()), scalar_text(one));
       continue;
     }
     const auto& names = detail::model_fields();
     if (!key.str().starts_with(detail::kHeaderField) && std::find(names.begin(), names.end(), key.str()) == names.end())
       fail_unknown(inner, "column of biz_outbox_event", key.str(), names);
-    column_map.emplace(key.str(), value(inner));
+    column_map.emplace(key.str(), scalar_text(inner));
   }
   return column_map;
 }
@@ -238,9 +238,9 @@ void ConfigFile::read_status(const toml::node& node, StatusValues& status) const
   const auto add = [&](const toml::node& one, std::vector<std::string>& place) {
     if (text && *text != one.is_string()) fail(one, "status values must be all numbers or all texts");
     text = status.text = one.is_string();
-    place.push_back(one.is_boolean() ? std::string(value(one) == "true" ? "1" : "0") : value(one));
+    place.push_back(one.is_boolean() ? std::string(scalar_text(one) == "true" ? "1" : "0") : scalar_text(one));
   };
-  for (const auto& [key, inner] : section(node)) {
+  for (const auto& [key, inner] : require_table(node)) {
     const auto place = places.find(key.str());
     if (place == places.end()) fail_unknown(inner, "key in [table.status]", key.str(), names);
     if (const toml::array* list = inner.as_array())
@@ -253,13 +253,13 @@ void ConfigFile::read_status(const toml::node& node, StatusValues& status) const
 std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const {
   const toml::node* node = owner.get(kTableSection);
   if (node == nullptr) return std::nullopt;
-  const toml::table& table = section(*node);
+  const toml::table& table = require_table(*node);
   check_table_keys(table, "[table]",
                    {"name", "layout", "delivery_table", "filter", "order", "key", "time_zone", "existing", "columns",
                     "constants", "paths", "status"});
   TableModel model;
   const auto read = [&](std::string_view name, std::string& place) {
-    if (const toml::node* given = table.get(name)) place = value(*given);
+    if (const toml::node* given = table.get(name)) place = scalar_text(*given);
   };
   read("name", model.table);
   read("delivery_table", model.delivery_table);
@@ -268,9 +268,9 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
   read("time_zone", model.time_zone);
   model.columns = column_map(table.get("columns"));
   read("layout", model.layout);
-  if (const toml::node* key = table.get("key")) model.key = values(*key);
+  if (const toml::node* key = table.get("key")) model.key = scalar_texts(*key);
   if (const toml::node* existing = table.get("existing")) {
-    const std::string_view word = detail::find_choice(value(*existing), "deliver|skip");
+    const std::string_view word = detail::find_choice(scalar_text(*existing), "deliver|skip");
     if (word.empty()) fail(*existing, R"(existing must be "deliver" or "skip")");
     model.skip_existing = word == "skip";
   }
@@ -316,13 +316,13 @@ RouteOptions ConfigFile::read_route(const toml::table& table) const {
   std::vector<std::string> names{"to", "match", "name", "workers", "max_age", kHeaderKey, kBearerTokenKey, kQueryKey};
   names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
   check_table_keys(table, "[[route]]", names);
-  if (!table.contains("to") || value(*table.get("to")).empty())
+  if (!table.contains("to") || scalar_text(*table.get("to")).empty())
     fail(table, R"(a [[route]] needs a destination: to = "URL", such as to = "stdout:")");
   RouteOptions route;
   for (const std::string& key : names)
     if (const toml::node* node = table.get(key)) {
       const std::vector<std::string> given =
-          key == kHeaderKey ? values(*node) : std::vector{single_value_of(key, *node)};
+          key == kHeaderKey ? scalar_texts(*node) : std::vector{single_value_of(key, *node)};
       with_error_location(*node, key + ": ", [&] { set_route_key(route, key, given); });
     }
   return route;
@@ -351,7 +351,7 @@ std::vector<ConfiguredSource> ConfigFile::read_sources(const toml::table& owner)
     check_table_keys(*one.as_table(), "[[source]]", {"url", "table"});
     const toml::node* url = one.as_table()->get("url");
     if (url == nullptr) fail(one, R"(a [[source]] has a URL, such as url = "nats://localhost/orders.>")");
-    sources.push_back({value(*url), read_table(*one.as_table())});
+    sources.push_back({scalar_text(*url), read_table(*one.as_table())});
   }
   return sources;
 }
@@ -362,7 +362,7 @@ ListedStore ConfigFile::read_store(const toml::table& table) const {
   const toml::node* url = table.get("url");
   if (name == nullptr || url == nullptr)
     fail(table, R"(a [[store]] has a name and a URL, such as name = "eu" and url = "sqlite:eu.db")");
-  ListedStore store{value(*name), value(*url), read_table(table), read_routes(table), read_sources(table)};
+  ListedStore store{scalar_text(*name), scalar_text(*url), read_table(table), read_routes(table), read_sources(table)};
   if (!is_store_name(store.name)) fail(*name, "a store's name is 1 to 64 letters, digits and -._, and no - first");
   with_error_location(*url, "", [&] {
     store.url = detail::as_store_url(store.url);
@@ -381,7 +381,7 @@ ConfiguredSubscriptions ConfigFile::read_subscriptions() const {
     nlohmann::json fields;
     for (const auto& [key, inner] : *one.as_table()) {
       const auto number = inner.value_exact<std::int64_t>();
-      fields[key.str()] = inner.is_array() && key != kRetryKey ? nlohmann::json(values(inner))
+      fields[key.str()] = inner.is_array() && key != kRetryKey ? nlohmann::json(scalar_texts(inner))
                           : number                             ? nlohmann::json(*number)
                                                                : nlohmann::json(single_value_of(key, inner));
     }

@@ -31,7 +31,7 @@ Timestamp read_search_time(const std::string& text, Timestamp now) {
 }
 
 // Returns whether any flag narrows the choice of events. --subscription and --deliveries don't count.
-bool FilterOptions::any() const {
+bool FilterOptions::has_event_filter() const {
   const auto selects = [](const auto& one) {
     return !one.second.empty() && one.first != "subscription" && one.first != "deliveries";
   };
@@ -39,7 +39,7 @@ bool FilterOptions::any() const {
          older_than > Duration{0} || min_retries > 0;
 }
 
-Search FilterOptions::search(IEventRepository& store) const {
+Search FilterOptions::to_search(IEventRepository& store) const {
   Parameters given(values_by_parameter.begin(), values_by_parameter.end());
   std::erase_if(given, [](const auto& one) { return one.second.empty(); });
   for (const std::string& status : statuses) given.emplace_back("status", status);

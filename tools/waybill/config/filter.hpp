@@ -22,9 +22,9 @@ struct FilterOptions {
   std::size_t min_retries{0};
 
   /// Returns whether any flag was given but --subscription and --deliveries, which say whose events are meant.
-  [[nodiscard]] bool any() const;
+  [[nodiscard]] bool has_event_filter() const;
   /// Throws ConfigError as make_search() does.
-  [[nodiscard]] Search search(IEventRepository& store) const;
+  [[nodiscard]] Search to_search(IEventRepository& store) const;
   /// Call it when no event was found. It suggests a pattern in place of an exact value.
   void suggest_like_flag(const Session& session, const std::string& verb) const;
 };

@@ -24,7 +24,7 @@ constexpr bool kWithHints = true;
 
 struct Hint {
   /// The words that a user may have tried, written as `a|b`.
-  std::string_view words;
+  std::string_view mistaken_words;
   std::string_view suggestion;
 };
 
@@ -91,7 +91,7 @@ bool is_one_of(std::string_view word, std::string_view words) { return !detail::
 
 std::string find_hint(std::string_view word, std::span<const Hint> guesses) {
   for (const Hint& guess : guesses)
-    if (is_one_of(word, guess.words)) return std::string{guess.suggestion};
+    if (is_one_of(word, guess.mistaken_words)) return std::string{guess.suggestion};
   return {};
 }
 
@@ -133,7 +133,7 @@ std::string guess_for_verb(std::string_view word) { return kWithHints ? find_hin
 std::string guess_for_flag(std::string_view name, const CLI::App& app) {
   if constexpr (!kWithHints) return {};
   for (const Hint& guess : kFlagHints)
-    if (is_one_of(name, guess.words) && flag_of(app, guess.suggestion) != nullptr)
+    if (is_one_of(name, guess.mistaken_words) && flag_of(app, guess.suggestion) != nullptr)
       return "did you mean '--" + std::string{guess.suggestion} + "'?";
   if (is_one_of(name, "o|out|output|format"))
     return "results go to standard output: --json prints them as JSON, and > FILE keeps them";

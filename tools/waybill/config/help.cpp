@@ -28,18 +28,18 @@ OptionHelp describe_option(const CLI::Option& option) {
       is_operand ? "Arguments" : option.get_group(),
       option.get_items_expected_max() > 1 || option.get_multi_option_policy() == CLI::MultiOptionPolicy::TakeAll};
   if (!is_operand) help.usage = CLI::detail::find_and_replace(option.get_name(false, true), ",", ", ");
-  help.usage += (is_operand || help.value.empty() ? "" : " ") + help.value;
+  help.usage += (is_operand || help.value_placeholder.empty() ? "" : " ") + help.value_placeholder;
   // What the description says in its own words is not said again.
-  const auto lacks = [&](std::string_view word) { return help.text.find(word) == std::string::npos; };
+  const auto lacks = [&](std::string_view word) { return help.description.find(word) == std::string::npos; };
   const auto choices = detail::split_at('|', help.choices);
   if (std::any_of(choices.begin(), choices.end(), lacks))
-    help.text.insert(std::min(help.text.find("; default"), help.text.size()),
-                     " (" + choices_as_phrase(help.choices) + ")");
-  if (help.is_repeatable && !is_operand && lacks("repeat")) help.text += "; may be repeated";
+    help.description.insert(std::min(help.description.find("; default"), help.description.size()),
+                            " (" + choices_as_phrase(help.choices) + ")");
+  if (help.is_repeatable && !is_operand && lacks("repeat")) help.description += "; may be repeated";
   std::set<std::string> excluded;
   for (const CLI::Option* other : option.get_excludes()) excluded.insert(other->get_name());
-  if (!excluded.empty()) help.text += "; not with " + choices_as_phrase(CLI::detail::join(excluded, "|"));
-  if (!type.empty() && !option.get_default_str().empty()) help.text += "; default: " + option.get_default_str();
+  if (!excluded.empty()) help.description += "; not with " + choices_as_phrase(CLI::detail::join(excluded, "|"));
+  if (!type.empty() && !option.get_default_str().empty()) help.description += "; default: " + option.get_default_str();
   return help;
 }
 
@@ -77,8 +77,8 @@ std::string help_text(const CLI::App& app) {
     for (const CLI::Option* option : app.get_options()) {
       const OptionHelp help = describe_option(*option);
       if (help.group != group || option->get_group().empty()) continue;
-      entries += std::exchange(heading, {}) + help_entry(help.usage, help.text, 28);
-      const std::string operand = help.value + (help.is_repeatable ? "..." : "");
+      entries += std::exchange(heading, {}) + help_entry(help.usage, help.description, 28);
+      const std::string operand = help.value_placeholder + (help.is_repeatable ? "..." : "");
       if (help.name.empty()) text += option->get_required() ? " " + operand : " [" + operand + "]";
     }
   }

@@ -8,11 +8,11 @@
 namespace waybill::cli {
 
 struct OptionHelp {
-  std::string name;     ///< The long name without dashes. It is empty for an operand.
-  std::string value;    ///< The placeholder of its value, such as `FILE`. It is empty for a switch.
-  std::string choices;  ///< The words that it takes, as in `none|aggregate`. It is empty if any value will do.
-  std::string usage;    ///< How it is written, such as `--order ORDER`.
-  std::string text;     ///< What it does, with its choices and its default.
+  std::string name;               ///< The long name without dashes. It is empty for an operand.
+  std::string value_placeholder;  ///< The placeholder of its value, such as `FILE`. It is empty for a switch.
+  std::string choices;      ///< The words that it takes, as in `none|aggregate`. It is empty if any value will do.
+  std::string usage;        ///< How it is written, such as `--order ORDER`.
+  std::string description;  ///< What it does, with its choices and its default.
   std::string group;
   bool is_repeatable{false};
 };

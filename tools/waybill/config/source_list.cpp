@@ -18,9 +18,10 @@ ResolvedSource resolve_source(const ConfiguredSource& given, const BrokerSourceO
   ResolvedSource chosen{source_name(url), options};
   chosen.options.url = given.url;
   if (is_change_log_url(given.url)) {
-    if constexpr (kWithChangeLog) chosen.log = open_log(given.url, given.table);
-    if (!chosen.log) throw ConfigError("this build can't follow a database's log; build with -DWAYBILL_WITH_LOG=ON");
-    chosen.name = chosen.log->settings().name;
+    if constexpr (kWithChangeLog) chosen.change_log = open_log(given.url, given.table);
+    if (!chosen.change_log)
+      throw ConfigError("this build can't follow a database's log; build with -DWAYBILL_WITH_LOG=ON");
+    chosen.name = chosen.change_log->settings().name;
   } else if (given.table) {
     throw ConfigError("only the source of a database's log has a [source.table]");
   }
@@ -36,13 +37,13 @@ bool is_change_log_url(std::string_view url) {
 
 Source ResolvedSource::source() const {
   if constexpr (kWithChangeLog)
-    if (log) return log_source(log, options);
+    if (change_log) return log_source(change_log, options);
   return broker_source(options);
 }
 
 RereadResult ResolvedSource::reread(const SourceContext& context, const std::function<bool()>& goes_on) const {
   if constexpr (kWithChangeLog)
-    if (log) return reread_rows(log, options, context, goes_on);
+    if (change_log) return reread_rows(change_log, options, context, goes_on);
   return reread_messages(options, context, goes_on);
 }
 
@@ -59,7 +60,7 @@ std::vector<ResolvedSource> resolve_sources(const Session& store, std::span<cons
       // The name is the key of a source's stored place and of its metrics.
       if (std::any_of(all.begin(), all.end(), [&](const ResolvedSource& other) { return other.name == chosen.name; }))
         throw ConfigError(std::string{"it is listed twice; remove one, or give it another "} +
-                          (kWithChangeLog && chosen.log ? "slot" : "group, queue or client_id"));
+                          (kWithChangeLog && chosen.change_log ? "slot" : "group, queue or client_id"));
       all.push_back(std::move(chosen));
     } catch (const ConfigError& error) {
       if (urls.size() == 1) throw;

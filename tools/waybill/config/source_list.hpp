@@ -19,7 +19,7 @@ inline constexpr bool kWithChangeLog = false;
 struct ResolvedSource {
   std::string name{};
   BrokerSourceOptions options{};
-  std::shared_ptr<const IChangeLog> log{};  ///< The pointer is null for a broker.
+  std::shared_ptr<const IChangeLog> change_log{};  ///< The pointer is null for a broker.
 
   /// Throws ConfigError.
   [[nodiscard]] Source source() const;

@@ -36,7 +36,7 @@ bool is_variable_name(std::string_view name) {
 
 /// Looks up variables in the environment, and then in an env-file. `expanded_values` collects every value that is
 /// substituted, so that the check for secrets in the file (warnings.cpp) can tell them from literal ones.
-struct Variables {
+struct VariableResolver {
   std::vector<std::string>& expanded_values;
   std::map<std::string, std::string> env_file_values{};
   /// Says why the file could not be read, which matters only to a verb that needs a value.
@@ -50,7 +50,7 @@ struct Variables {
   }
 
   /// The error does not show the line, which may be a secret.
-  void read(const std::string& path) {
+  void read_env_file(const std::string& path) {
     std::string text;
     try {
       text = read_settings(path, kEnvFileKey);
@@ -87,7 +87,7 @@ std::optional<VariableReference> reference_at(std::string_view text) {
 }
 
 /// A variable's value is not searched for further references, because it may be a password.
-std::string expand_references(std::string_view text, const std::string& place, const Variables& variables) {
+std::string expand_references(std::string_view text, const std::string& place, const VariableResolver& variables) {
   std::string result;
   for (std::size_t at = 0; (at = text.find("${")) != std::string_view::npos;) {
     const bool is_escaped = text.substr(0, at).ends_with('$');
@@ -133,7 +133,7 @@ std::string file_and_line_in(const std::string& path, const toml::node& node) {
 /// its key. If it has an unset variable and the running verb does not need the key, the key is removed instead of
 /// failing.
 void expand_section(toml::table& table, std::string_view name, const std::string& path, const IsKeyNeeded& is_needed,
-                    const Variables& variables) {
+                    const VariableResolver& variables) {
   std::vector<std::string> unusable;
   for (auto&& [key, node] : table) {
     if (name.empty() && node.is_table() && key != "table") {
@@ -161,12 +161,12 @@ void expand_section(toml::table& table, std::string_view name, const std::string
 /// If the file has neither, nothing is expanded, and the first ${NAME} gets a warning.
 void expand_variables(toml::table& root, const std::string& path, const IsKeyNeeded& is_needed, CommonOptions& common) {
   const auto place_of = [&](const toml::node& node) { return file_and_line_in(path, node); };
-  Variables variables{common.variables};
+  VariableResolver variables{common.variables};
   if (const toml::node* file = root.get(kEnvFileKey)) {
     const std::string name = file->value_exact<std::string>().value_or("");
     if (name.empty()) throw ConfigError(place_of(*file) + ": env-file is the name of a file, in quotes");
     common.env_file = (std::filesystem::path{path}.parent_path() / name).string();
-    variables.read(common.env_file);
+    variables.read_env_file(common.env_file);
     root.erase(kEnvFileKey);
     root.insert(kExpandKey, true);
   }

@@ -23,11 +23,11 @@ struct UrlSecurityFindings {
   void add(const std::string& what, const std::string& advice) {
     findings.push_back({Finding::Level::warning, "security", "'" + url.redacted() + "' " + what, advice});
   }
-  [[nodiscard]] std::string text(std::string_view option) const {
+  [[nodiscard]] std::string option_value(std::string_view option) const {
     const std::string* value = url.option(option);
     return value == nullptr ? "" : *value;
   }
-  [[nodiscard]] bool has(std::string_view option) const { return !text(option).empty(); }
+  [[nodiscard]] bool has_option(std::string_view option) const { return !option_value(option).empty(); }
 
   Url url;
   std::vector<Finding> findings{};
@@ -47,7 +47,7 @@ void check_librdkafka_settings(const std::string& settings, char separator, UrlS
   for (std::string_view value : detail::split_at(separator, settings)) {
     const std::string name{detail::trim(detail::cut_word(value, '='))};
     const auto is = [&](std::string_view names) { return !detail::find_choice(name, names).empty(); };
-    if (found.has("client_cert_file") &&
+    if (found.has_option("client_cert_file") &&
         is("ssl.certificate.pem|ssl.key.pem|ssl.keystore.location|ssl.engine.location"))
       found.add("has librdkafka's " + name + ", which is used instead of client_cert_file or client_key_file",
                 "leave one of them out");
@@ -59,11 +59,11 @@ void check_librdkafka_settings(const std::string& settings, char separator, UrlS
 }
 
 void check_kafka_security(UrlSecurityFindings& found) {
-  if (leaves_machine_unencrypted(found.text("token_url")))
+  if (leaves_machine_unencrypted(found.option_value("token_url")))
     found.add("sends the client's secret to token_url without encryption", "write token_url=https://");
-  check_librdkafka_settings(found.text("librdkafka"), ';', found);
-  if (found.has("librdkafka_file"))
-    check_librdkafka_settings(read_text_file(found.text("librdkafka_file"), "librdkafka_file"), '\n', found);
+  check_librdkafka_settings(found.option_value("librdkafka"), ';', found);
+  if (found.has_option("librdkafka_file"))
+    check_librdkafka_settings(read_text_file(found.option_value("librdkafka_file"), "librdkafka_file"), '\n', found);
 }
 
 /// Parses `verify` on its own, so that it takes every spelling of a boolean and the URL's other options don't matter.
@@ -80,9 +80,9 @@ std::vector<Finding> find_security_weaknesses(std::string_view text) {
   UrlSecurityFindings found;
   try {
     found.url = Url::parse(text);
-    if (found.url.scheme == "http" && (found.has("ca_file") || found.has("client_cert_file")))
+    if (found.url.scheme == "http" && (found.has_option("ca_file") || found.has_option("client_cert_file")))
       found.add("names a certificate, but is not encrypted", "write https://");
-    else if (found.has("ca_file") && skips_verification(found.url))
+    else if (found.has_option("ca_file") && skips_verification(found.url))
       found.add("names a ca_file, but verify=no accepts any certificate", "leave verify out");
     if (found.url.scheme == "kafka") check_kafka_security(found);
   } catch (const ConfigError&) {

@@ -82,7 +82,7 @@ void Daemon::run_until_signal(const std::function<void()>& work, const std::func
 // From here on no thread waits for signals, but the shutdown may still hang on requests or on the store. So a handler
 // takes over the second Ctrl-C.
 void Daemon::enable_forced_exit_on_sigint() const {
-  if (next_action_ != NextAction::end || is_stop_forced_) return;
+  if (next_action_ != NextAction::stop || is_stop_forced_) return;
   std::signal(SIGINT, [](int) { schedule_forced_exit(); });
   sigset_t interrupt;
   sigemptyset(&interrupt);
@@ -111,13 +111,13 @@ void Daemon::await_signal() {
   if (signal == 0) return;
   if (signal == SIGCHLD) {
     reap_children();
-  } else if (signal == SIGINT && next_action_ == NextAction::end) {
+  } else if (signal == SIGINT && next_action_ == NextAction::stop) {
     is_stop_forced_ = std::chrono::steady_clock::now() - stop_requested_at_ > kDuplicateSignalWindow;
     if (is_stop_forced_) schedule_forced_exit();
   } else if (signal != SIGHUP) {
     stop_requested_at_ = std::chrono::steady_clock::now();
     if (signal == SIGINT && ::isatty(STDERR_FILENO) == 1) log_(LogLevel::info, "stopping; another Ctrl-C ends at once");
-    next_action_ = NextAction::end;
+    next_action_ = NextAction::stop;
     cancel_config_check();
     discard_rollback_settings();
   } else if (next_action_ == NextAction::run) {  // else the next run reads the files as they are then

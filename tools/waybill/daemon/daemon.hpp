@@ -38,7 +38,7 @@ class Daemon {
   void reexec_if_reloading() const;
 
  private:
-  enum class NextAction { run, reload, end };
+  enum class NextAction { run, reload, stop };
 
   void notify_ready() const;
   void await_signal();

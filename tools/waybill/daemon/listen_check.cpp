@@ -30,8 +30,8 @@ namespace fs = std::filesystem;
 
 /// A socket or a lock file that somebody has open.
 struct OpenSocketOrLock {
-  std::string link;  ///< The target of its link in /proc/PID/fd.
-  uid_t user;
+  std::string fd_link_target;  ///< The target of its link in /proc/PID/fd.
+  uid_t owner_uid;
 };
 
 [[noreturn]] void throw_cannot_listen(const std::string& place, const std::string& why) {
@@ -71,11 +71,11 @@ bool holds_file(const fs::path& process, const OpenSocketOrLock& file) {
   bool seen = false;
   for (const fs::path& descriptor : entries_in(process / "fd")) {
     std::error_code hidden;
-    if (fs::read_symlink(descriptor, hidden).native() == file.link) return true;
+    if (fs::read_symlink(descriptor, hidden).native() == file.fd_link_target) return true;
     seen = seen || !hidden;
   }
   struct stat info {};
-  return !seen && ::stat(process.c_str(), &info) == 0 && info.st_uid == file.user;
+  return !seen && ::stat(process.c_str(), &info) == 0 && info.st_uid == file.owner_uid;
 }
 
 /// Throws unless one of `files` is held by a waybill process that runs `verb`. If the parent is such a process, this
@@ -130,7 +130,7 @@ bool host_covers(const std::string& wide, const std::string& host) {
 
 }  // namespace
 
-void ListenCheck::address(const server::ListenAddress& address) {
+void ListenCheck::check_address(const server::ListenAddress& address) {
   const std::string port = std::to_string(address.port);
   const std::string place = address.host + " port " + port;
   addrinfo hints{};
@@ -157,7 +157,7 @@ void ListenCheck::check_zmq_endpoint(const std::string& endpoint) {
   if (endpoint.starts_with("ipc:"))
     check_socket_path(place);
   else
-    address(server::ListenAddress::parse(place));
+    check_address(server::ListenAddress::parse(place));
 }
 
 // Checks the path of a ZeroMQ ipc:// socket. Its listener holds a flock() on PATH.lock, so the path is free if that

@@ -18,7 +18,7 @@ class ListenCheck {
  public:
   ListenCheck(std::string verb, LogSink log) : verb_(std::move(verb)), log_(std::move(log)) {}
 
-  void address(const server::ListenAddress& address);
+  void check_address(const server::ListenAddress& address);
   /// Takes `tcp://ADDRESS:PORT` or `ipc://PATH`.
   void check_zmq_endpoint(const std::string& endpoint);
 

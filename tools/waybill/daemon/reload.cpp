@@ -63,7 +63,7 @@ void write_reload_handover(const ReloadHandover& handover) {
 
 struct SettingsOfThisRun {
   ReloadHandover inherited{read_reload_handover()};
-  TextsByPath read;
+  TextsByPath current_texts;
 };
 
 SettingsOfThisRun& settings_of_this_run() {
@@ -80,7 +80,7 @@ std::string own_executable_path() {
   return path;
 }
 
-std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
+std::vector<char*> to_argv(std::vector<std::string>& arguments) {
   std::vector<char*> pointers;
   for (std::string& one : arguments) pointers.push_back(one.data());
   pointers.push_back(nullptr);
@@ -92,8 +92,8 @@ std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
   // The descriptors are closed by the exec and not before, because the thread of a hanging delivery may still use them.
   ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
   write_reload_handover(handover);
-  ::execv(own_executable_path().c_str(), pointers_to(arguments).data());
-  ::execv(kOwnProgram, pointers_to(arguments).data());
+  ::execv(own_executable_path().c_str(), to_argv(arguments).data());
+  ::execv(kOwnProgram, to_argv(arguments).data());
   throw std::system_error(errno, std::generic_category(), "can't run this command again");
 }
 
@@ -124,11 +124,11 @@ std::string read_settings(const std::string& path, std::string_view what) {
                                                                                        : read_text_file(path, what);
 }
 
-bool has_watched_files() { return !settings_of_this_run().read.empty(); }
+bool has_watched_files() { return !settings_of_this_run().current_texts.empty(); }
 
 std::string changed_settings_files() {
   std::string changed;
-  for (const auto& [path, text] : settings_of_this_run().read)
+  for (const auto& [path, text] : settings_of_this_run().current_texts)
     if (file_differs(path, text)) changed += (changed.empty() ? "" : ", ") + path;
   return changed;
 }
@@ -137,13 +137,12 @@ std::optional<pid_t> spawn_config_check() {
   std::vector<std::string> arguments = own_arguments();
   arguments.emplace_back("--check");
   pid_t child = 0;
-  if (::posix_spawn(&child, own_executable_path().c_str(), nullptr, nullptr, pointers_to(arguments).data(), environ) !=
-      0)
+  if (::posix_spawn(&child, own_executable_path().c_str(), nullptr, nullptr, to_argv(arguments).data(), environ) != 0)
     return std::nullopt;
   return child;
 }
 
-void reexec_for_reload() { reexec_with({settings_of_this_run().read, false}); }
+void reexec_for_reload() { reexec_with({settings_of_this_run().current_texts, false}); }
 
 bool was_reload_rolled_back() { return settings_of_this_run().inherited.is_rollback; }
 

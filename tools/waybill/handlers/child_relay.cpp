@@ -52,7 +52,7 @@ void drop_inherited_process_state() {
 /// Returns the callbacks for the service's requests, and for the end of the link, as when the service has died.
 transports::ServiceListener make_service_listener(StatusResponder& status, LogSink log) {
   const auto on_request = [&status](std::string_view kind) {
-    if (kind == "status") status.request();
+    if (kind == "status") status.request_status();
     if (kind == "stop") ::kill(::getpid(), SIGTERM);
   };
   const auto on_end = [log = std::move(log)](const std::string& why, bool has_unanswered_calls) {
@@ -71,9 +71,9 @@ transports::ServiceListener make_service_listener(StatusResponder& status, LogSi
 /// Adds the route to the handlers after the user's own routes. If the user has written a route to `service:`, in order
 /// to give it a policy, that one is used instead.
 void add_service_route(const StartMessage& start, RelayArguments& arguments, Session& session) {
-  std::vector<RouteOptions> routes = effective_routes(std::exchange(arguments.to, {}), session);
+  std::vector<RouteOptions> routes = effective_routes(std::exchange(arguments.to_flags, {}), session);
   const auto is_for_service = [](const RouteOptions& route) { return route.url == "service:"; };
-  if (std::none_of(routes.begin(), routes.end(), is_for_service)) routes.push_back({start.match, "service:"});
+  if (std::none_of(routes.begin(), routes.end(), is_for_service)) routes.push_back({start.route_pattern, "service:"});
   for (RouteOptions& route : routes) {
     if (route.url.starts_with("stdout:"))
       throw ConfigError("a relay for handlers can't deliver to stdout:, because it talks to its service there");
@@ -98,7 +98,7 @@ TransportRegistry::Entry service_transport_entry(transports::ServiceLink& link, 
 }
 
 void add_time_zone_of_driver(const StartMessage& start, Session& session) {
-  Url url = Url::parse(start.store);
+  Url url = Url::parse(start.store_url);
   const std::string zone = survey::zone_for_new_store(start.driver_url, url, session.open_context(OpenMode::read_only));
   if (zone.empty()) return;
   url.query.emplace_back("time_zone", zone);
@@ -125,7 +125,7 @@ void require_no_other_relay(const RoutePattern& match, const Session& session) t
 int run_as_child_of_service(RelayArguments& arguments, Session& session, const std::function<int()>& run) {
   if (::isatty(STDIN_FILENO) == 1)
     throw ConfigError("--handlers is not for a terminal: a client package passes it; see docs/concepts/handlers.md");
-  if (arguments.check) throw ConfigError("a relay for handlers can't be checked or reloaded; restart its service");
+  if (arguments.check_only) throw ConfigError("a relay for handlers can't be checked or reloaded; restart its service");
   if (!session.common.listed.empty())
     throw ConfigError("a relay for handlers serves only its service's store; leave the [[store]] sections out");
   drop_inherited_process_state();
@@ -136,7 +136,7 @@ int run_as_child_of_service(RelayArguments& arguments, Session& session, const s
     throw ConfigError("a relay for handlers runs as long as its service does; leave --drain out");
   link.listen(start.handlers, make_service_listener(status, session.log()));
 
-  session.common.store = start.store;
+  session.common.store = start.store_url;
   arguments.create_tables = arguments.create_tables || start.create_tables;
   if (start.create_tables && session.common.preset.empty()) session.common.preset = "production";
   if (arguments.create_tables) add_time_zone_of_driver(start, session);
@@ -144,7 +144,7 @@ int run_as_child_of_service(RelayArguments& arguments, Session& session, const s
     if (arguments.create_tables) create_missing_tables(session);
     return kDone;
   }
-  if (arguments.drain) require_no_other_relay(start.match, session);
+  if (arguments.drain) require_no_other_relay(start.route_pattern, session);
   session.transports.add("service", service_transport_entry(link, start.handlers.timeout));
   add_service_route(start, arguments, session);
   arguments.while_running = [&](const RelayService& relay) {

@@ -11,8 +11,8 @@
 namespace waybill::cli {
 
 struct StartMessage {
-  std::string store{};  ///< The URL has the login, the table and the options that the message names beside it.
-  RoutePattern match{};
+  std::string store_url{};  ///< The URL has the login, the table and the options that the message names beside it.
+  RoutePattern route_pattern{};
   bool create_tables{false};
   transports::ServiceHandlers handlers{};  ///< A drain may have none, and then only prepares the tables.
   bool drain{false};                       ///< The package expects the relay to end by itself, and will not restart it.

@@ -85,7 +85,7 @@ std::string status_message(const HealthVerdict& verdict, const RelayService& rel
 
 }  // namespace
 
-void StatusResponder::request() {
+void StatusResponder::request_status() {
   const std::lock_guard lock(mutex_);
   ++pending_request_count_;
   request_or_stop_.notify_one();

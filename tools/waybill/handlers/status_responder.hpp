@@ -20,7 +20,7 @@ class StatusResponder {
   using Send = std::function<void(const std::string& line)>;
 
   /// Asks for one answer, which may be before serve().
-  void request();
+  void request_status();
   /// Answers while the result lives. The arguments must outlive that.
   [[nodiscard]] std::shared_ptr<void> serve(const RelayService& relay, const Session& session, Send send);
 

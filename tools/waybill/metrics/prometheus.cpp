@@ -18,54 +18,55 @@ constexpr const char* kMetricNamePrefix = "waybill_";
 /// Says which series of a counter are written as 0 before anything has been counted. Prometheus' increase() does not
 /// see the first value of a series, so without the 0 it would miss the first failure.
 enum class ZeroInitialization {
-  at_start,        ///< The metric has no labels.
-  with_route,      ///< Each known route has a series without an event type.
-  with_each_type,  ///< As with_route, and also a series for each event type that the route has delivered.
+  at_start,            ///< The metric has no labels.
+  per_route,           ///< Each known route has a series without an event type.
+  per_route_and_type,  ///< As per_route, and also a series for each event type that the route has delivered.
   never
 };
 
-struct Description {
+struct MetricDescription {
   std::string_view name;
   std::string_view help;
   ZeroInitialization zero_initialization{ZeroInitialization::at_start};
-  /// If it is set, the counter is also added to waybill_route_failures_total, with this value of the label `kind`.
-  std::string_view kind{};
+  /// If it is set, the counter is also added to waybill_route_failures_total, with this value of the label
+  /// `failure_kind`.
+  std::string_view failure_kind{};
 };
 
 constexpr std::string_view kDeliveredCounterName = "events_delivered_total";
 /// A counter of the engine that is not listed here is not exposed.
-constexpr auto kCounters = std::to_array<Description>({
+constexpr auto kCounters = std::to_array<MetricDescription>({
     {kDeliveredCounterName, "A destination has accepted this many events.", ZeroInitialization::never},
-    {"events_failed_total", "This many deliveries failed and used up an attempt.", ZeroInitialization::with_each_type,
-     "failed"},
+    {"events_failed_total", "This many deliveries failed and used up an attempt.",
+     ZeroInitialization::per_route_and_type, "failed"},
     {"events_rejected_total", "A destination has rejected this many events for good.",
-     ZeroInitialization::with_each_type, "rejected"},
+     ZeroInitialization::per_route_and_type, "rejected"},
     {"events_dead_total", "This many events became dead, because they were rejected or had no attempts left.",
-     ZeroInitialization::with_each_type, "dead"},
+     ZeroInitialization::per_route_and_type, "dead"},
     {"events_expired_total", "This many events were cancelled because they were older than their route's max_age.",
-     ZeroInitialization::with_route},
+     ZeroInitialization::per_route},
     {"events_fenced_total",
      "This many delivery results were not recorded because the relay had lost its lease, so the events may be "
      "delivered again.",
-     ZeroInitialization::with_route},
+     ZeroInitialization::per_route},
     {"events_unwanted_total", "This many new events matched no subscription."},
     {"destination_unavailable_total", "A destination was found to be down this many times.",
-     ZeroInitialization::with_route},
+     ZeroInitialization::per_route},
     {"leases_recovered_total", "This many expired leases were taken back from relays that crashed or stalled.",
-     ZeroInitialization::with_route},
+     ZeroInitialization::per_route},
     {"leases_extended_total", "The relay has extended this many leases during long deliveries."},
     {"relay_steps_total", "The workers have run this many rounds of claiming, delivering and recording."},
     {"store_errors_total", "This many rounds ended with an error of the store."},
 });
-constexpr Description kRouteFailuresCounter{
+constexpr MetricDescription kRouteFailuresCounter{
     "route_failures_total",
     "A route has had this many failures of this kind (failed, rejected or dead), summed over all event types."};
-constexpr auto kHistograms = std::to_array<Description>({
+constexpr auto kHistograms = std::to_array<MetricDescription>({
     {"delivery_seconds", "Delivering an event took this long, or a batch where the destination takes whole batches."},
     {"event_age_at_delivery_seconds", "This much time passed between an event's create_time and its delivery."},
 });
 
-MetricsPage& begin_counter(MetricsPage& page, const Description& description) {
+MetricsPage& begin_counter(MetricsPage& page, const MetricDescription& description) {
   return page.metric(kMetricNamePrefix + std::string{description.name}, MetricsPage::Type::counter, description.help);
 }
 
@@ -138,7 +139,7 @@ std::string MetricsPage::text() const {
 void Counter::write(MetricsPage& page) const {
   page.metric(description_.name, MetricsPage::Type::counter, description_.help);
   for (std::size_t at = 0; at < counts_.size(); ++at)
-    page.sample(static_cast<double>(counts_[at].load()), {{description_.label, description_.values[at]}});
+    page.sample(static_cast<double>(counts_[at].load()), {{description_.label_name, description_.label_values[at]}});
 }
 
 template <class Value>
@@ -180,10 +181,10 @@ void Metrics::observe(std::string_view name, const Labels& labels, std::span<con
 void Metrics::write(MetricsPage& page) const {
   const std::lock_guard lock(mutex_);
   const auto delivered = counters_.find(kDeliveredCounterName);
-  for (const Description& description : kCounters) {
+  for (const MetricDescription& description : kCounters) {
     begin_counter(page, description);
     if (description.zero_initialization == ZeroInitialization::at_start) page.sample(0);
-    if (description.zero_initialization == ZeroInitialization::with_each_type && delivered != counters_.end())
+    if (description.zero_initialization == ZeroInitialization::per_route_and_type && delivered != counters_.end())
       for (const auto& [key, value] : delivered->second)
         page.sample(0, {{"route", key.first}, {"event_type", key.second}});
     const auto series = counters_.find(description.name);
@@ -191,11 +192,12 @@ void Metrics::write(MetricsPage& page) const {
     for (const auto& [key, count] : series->second) {
       const auto value = static_cast<double>(count);
       begin_counter(page, description).sample(value, {{"route", key.first}, {"event_type", key.second}});
-      if (description.kind.empty()) continue;
-      begin_counter(page, kRouteFailuresCounter).sample(value, {{"route", key.first}, {"kind", description.kind}});
+      if (description.failure_kind.empty()) continue;
+      begin_counter(page, kRouteFailuresCounter)
+          .sample(value, {{"route", key.first}, {"kind", description.failure_kind}});
     }
   }
-  for (const Description& description : kHistograms) {
+  for (const MetricDescription& description : kHistograms) {
     const auto series = histograms_.find(description.name);
     page.metric(kMetricNamePrefix + std::string{description.name}, MetricsPage::Type::histogram, description.help);
     if (series == histograms_.end()) continue;
@@ -215,13 +217,13 @@ void Metrics::write(MetricsPage& page) const {
 }
 
 void Metrics::write_initial_zero_counters(MetricsPage& page, std::string_view route) {
-  for (const Description& description : kCounters) {
+  for (const MetricDescription& description : kCounters) {
     if (description.zero_initialization == ZeroInitialization::at_start ||
         description.zero_initialization == ZeroInitialization::never)
       continue;
     begin_counter(page, description).sample(0, {{"route", route}});
-    if (!description.kind.empty())
-      begin_counter(page, kRouteFailuresCounter).sample(0, {{"route", route}, {"kind", description.kind}});
+    if (!description.failure_kind.empty())
+      begin_counter(page, kRouteFailuresCounter).sample(0, {{"route", route}, {"kind", description.failure_kind}});
   }
 }
 

@@ -27,7 +27,7 @@ class MetricsPage {
   using LabelList = std::vector<std::pair<std::string_view, std::string_view>>;
   enum class Type { counter, gauge, histogram };
   /// Says how two samples of one series become one.
-  enum class Combine { sum, least, most };
+  enum class Combine { sum, least, max };
   struct Sample {
     double value{0};
     std::vector<std::pair<std::string, std::string>> labels{};  ///< Labels with an empty value are left out.
@@ -63,12 +63,13 @@ class Counter {
   struct Description {
     std::string_view name;
     std::string_view help;
-    std::string_view label;
-    std::span<const std::string_view> values;
+    std::string_view label_name;
+    std::span<const std::string_view> label_values;
   };
-  explicit Counter(const Description& description) : description_(description), counts_(description.values.size()) {}
+  explicit Counter(const Description& description)
+      : description_(description), counts_(description.label_values.size()) {}
 
-  /// `value` is a position in Description::values.
+  /// `value` is a position in Description::label_values.
   void add(std::size_t value) noexcept { ++counts_[value]; }
   void write(MetricsPage& page) const;
 

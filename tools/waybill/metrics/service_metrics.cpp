@@ -12,7 +12,7 @@
 namespace waybill::server {
 namespace {
 
-using Combine = MetricsPage::Combine;
+using MergePolicy = MetricsPage::Combine;
 constexpr MetricsPage::Type kGauge = MetricsPage::Type::gauge;
 
 template <class Status, class Value>
@@ -48,23 +48,23 @@ std::vector<SourceState> all_sources(const std::vector<SourceStatus>& own, const
 
 void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures, MetricsPage& page) {
   if (routes.empty()) return;
-  const auto gauge = [&](std::string_view name, auto member, Combine merge_policy, std::string_view help) {
+  const auto gauge = [&](std::string_view name, auto member, MergePolicy merge_policy, std::string_view help) {
     write_sample_for_each(page.metric(name, kGauge, help, merge_policy), routes, "route", member);
   };
-  gauge("waybill_destination_up", &RouteStatus::up, Combine::least,
+  gauge("waybill_destination_up", &RouteStatus::up, MergePolicy::least,
         "It is 0 while a route's destination is down, and otherwise 1.");
-  gauge("waybill_destination_failing", &RouteStatus::failing, Combine::most,
+  gauge("waybill_destination_failing", &RouteStatus::failing, MergePolicy::max,
         "It is 1 once three different events in a row have failed at a route, until a delivery succeeds.");
-  gauge("waybill_destination_paused", &RouteStatus::paused, Combine::most,
+  gauge("waybill_destination_paused", &RouteStatus::paused, MergePolicy::max,
         "It is 1 while an operator has paused a route.");
-  gauge("waybill_destination_auto_paused", &RouteStatus::auto_paused, Combine::most,
+  gauge("waybill_destination_auto_paused", &RouteStatus::auto_paused, MergePolicy::max,
         "It is 1 while a route is paused because its destination has been down for the time set in pause_after.");
-  gauge("waybill_endpoints_paused", &RouteStatus::endpoints_paused, Combine::sum,
+  gauge("waybill_endpoints_paused", &RouteStatus::endpoints_paused, MergePolicy::sum,
         "This many of a route's endpoints are paused because they are down.");
   page.metric("waybill_destination_limit", kGauge,
               "The relay has lowered a route's or an endpoint's load to this: deliveries a second for the reason "
               "overloaded, and otherwise deliveries at once.",
-              Combine::least);
+              MergePolicy::least);
   for (const RouteStatus& route : routes)
     for (const EndpointLimit& one : route.limits)
       page.sample(static_cast<double>(one.value),
@@ -83,20 +83,20 @@ void write_source_states(const std::vector<SourceState>& sources, Timestamp now,
   using enum SourceState::Status;
   page.metric("waybill_source_up", kGauge,
               "It is 0 while some or all of a source's messages can't be fetched, or no process reads the source.",
-              Combine::least);
+              MergePolicy::least);
   write_sample_for_each(page, sources, "source",
                         [&](const SourceState& one) { return one.status == lagging || !one.is_fault(now); });
   page.metric("waybill_source_standby", kGauge,
               "It is 1 while a source is on standby because another relay is reading the same database log.",
-              Combine::least);
+              MergePolicy::least);
   write_sample_for_each(page, sources, "source", [](const SourceState& one) { return one.status == standby; });
   page.metric("waybill_source_lag_seconds", kGauge,
-              "Reading a source has fallen this far behind. It is 0 while reading keeps up.", Combine::most);
+              "Reading a source has fallen this far behind. It is 0 while reading keeps up.", MergePolicy::max);
   write_sample_for_each(page, sources, "source",
                         [&](const SourceState& one) { return in_seconds(age_of(one.since.value_or(now), now)); });
   const auto if_known = [&](std::string_view name, std::optional<std::uint64_t> SourceState::*member,
                             std::string_view help) {
-    page.metric(name, kGauge, help, Combine::most);
+    page.metric(name, kGauge, help, MergePolicy::max);
     for (const SourceState& source : sources)
       if (const auto& value = source.*member) page.sample(static_cast<double>(*value), {{"source", source.name}});
   };

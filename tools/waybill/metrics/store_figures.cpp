@@ -73,10 +73,10 @@ std::uint64_t rows_counted(const Figures* figures) {
   return rows;
 }
 
-void write_verdict(HealthLevel level, MetricsPage& page) {
+void write_delivery_status(HealthLevel level, MetricsPage& page) {
   page.metric("waybill_delivery_status", Type::gauge,
               "It says whether events arrive, as `waybill check` does: 0 ok, 1 warning, 2 critical, 3 unknown.",
-              MetricsPage::Combine::most)
+              MetricsPage::Combine::max)
       .sample(static_cast<int>(level));
 }
 
@@ -111,7 +111,7 @@ void write_file_losses(const Stats& stats, MetricsPage& page) {
 
 }  // namespace
 
-StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, OnFiguresSaved keep,
+StoreFigures::StoreFigures(OpenRepository open, SqliteFileInfo file, LogSink log, Memory memory, OnFiguresSaved keep,
                            std::vector<std::string> expected_sources, GetServiceStatus own)
     : open_store_(std::move(open)),
       file_(std::move(file)),
@@ -132,7 +132,7 @@ StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Mem
 // calls, which between two full counts reuse the last counts and renew the rest.
 Duration StoreFigures::refresh_and_schedule() {
   const auto has_subscriptions = [this] {
-    const auto figures = last_count();
+    const auto figures = cached_figures();
     return figures != nullptr && !figures->subscriptions.empty() && problem().empty();
   };
   const Duration begun = steady_time();
@@ -143,7 +143,7 @@ Duration StoreFigures::refresh_and_schedule() {
   // One slow count does not show that counting is costly, but is not repeated at once either.
   if (counts)
     next_count_at_ =
-        ended + std::max(pause_after_count(typical_count_time_.add(took), rows_counted(last_count().get())),
+        ended + std::max(pause_after_count(typical_count_time_.add(took), rows_counted(cached_figures().get())),
                          std::min<Duration>(took, kMaxPauseAfterSlowOutlier));
   const Duration pause = std::max(next_count_at_ - ended, Duration{0});
   if (!has_subscriptions()) return pause;
@@ -180,8 +180,8 @@ void StoreFigures::refresh(bool counts_anew) noexcept {
   std::string problem;
   try {
     if (store_ == nullptr) store_ = open_store_();
-    if (persistence_ == Memory::store && last_count() == nullptr) load_saved_figures();
-    StoreCounts counts = counts_anew ? count_store(*store_) : static_cast<const StoreCounts&>(*last_count());
+    if (persistence_ == Memory::store && cached_figures() == nullptr) load_saved_figures();
+    StoreCounts counts = counts_anew ? count_store(*store_) : static_cast<const StoreCounts&>(*cached_figures());
     if (!counts_anew) renew_subscriptions(*store_, counts);
     if (const auto now = std::chrono::steady_clock::now(); now >= next_findings_at_) {
       findings_ = writer_findings(*store_);
@@ -244,7 +244,7 @@ void StoreFigures::load_saved_figures() {
 }
 
 void StoreFigures::save_figures_if_due() {
-  const auto figures = last_count();
+  const auto figures = cached_figures();
   if (figures->time < last_saved_at_ + kFiguresSaveInterval) return;
   last_saved_at_ = figures->time;
   const Stats& stats = figures->stats;
@@ -276,14 +276,14 @@ std::shared_ptr<const Figures> StoreFigures::latest(Duration patience) const {
   return latest_;
 }
 
-std::shared_ptr<const Figures> StoreFigures::last_count() const {
+std::shared_ptr<const Figures> StoreFigures::cached_figures() const {
   const std::lock_guard lock(mutex_);
   return latest_;
 }
 
 std::vector<Activity> StoreFigures::activity(std::chrono::minutes step, std::size_t count) const {
   const std::lock_guard lock(mutex_);
-  return timeline_.last(step, count);
+  return timeline_.last_periods(step, count);
 }
 
 std::string StoreFigures::problem() const {
@@ -306,12 +306,12 @@ void StoreFigures::write_sqlite_file_metrics(MetricsPage& page) const {
   const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // The path may be a link.
   gauge("waybill_store_wal_bytes", "SQLite's write-ahead log has this size.",
         is_gone ? 0 : file_size_or_zero(target + "-wal"));
-  if (file_.syncs != nullptr)
+  if (file_.get_sync_count != nullptr)
     page.metric("waybill_store_syncs_total", Type::counter,
                 "This process has made SQLite sync this often. A checkpoint takes three syncs, and a commit takes one "
                 "(none with synchronous=normal).")
-        .sample(static_cast<double>(file_.syncs()));
-  const auto figures = last_count();
+        .sample(static_cast<double>(file_.get_sync_count()));
+  const auto figures = cached_figures();
   // Returns the limit in force. The store's own rule counts if this process has set no limit (`own` is 0), or if the
   // rule overrides what a process asks for.
   const auto limit = [&](std::string_view name, std::uint64_t own) {
@@ -332,9 +332,9 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
               "It is 1 if the last query that counts the store's events succeeded, and otherwise 0.")
       .sample(problem().empty() ? 1 : 0);
   write_sqlite_file_metrics(page);
-  const auto figures = last_count();
+  const auto figures = cached_figures();
   write_service_metrics(own, figures.get(), page);
-  write_verdict(figures == nullptr ? HealthLevel::unknown : judge(*figures).delivery, page);
+  write_delivery_status(figures == nullptr ? HealthLevel::unknown : judge(*figures).delivery, page);
   if (figures == nullptr) return;
   const Stats& stats = figures->stats;
   page.metric("waybill_events", Type::gauge, "The table holds this many events with this status.");
@@ -350,7 +350,8 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
         "A full store has deleted this many undelivered events to make room.", stats.dropped);
   write_file_losses(stats, page);
   count("waybill_events_accepted_total", Type::counter,
-        "The store has accepted this many events, including those archived, purged, dropped or lost.", accepted(stats));
+        "The store has accepted this many events, including those archived, purged, dropped or lost.",
+        total_accepted(stats));
   std::uint64_t lost = 0;
   for (const SourceLosses& source : figures->losses) lost += source.messages + source.uncounted;
   count("waybill_source_lost_messages_total", Type::counter,

@@ -30,11 +30,11 @@ struct Figures : HealthFacts {
 };
 
 /// Describes the file of an SQLite store.
-struct StoreFile {
-  std::string path;                   ///< The path is empty for other stores.
-  std::uint64_t max_events{0};        ///< 0 means no limit.
-  std::uint64_t max_bytes{0};         ///< 0 means no limit.
-  std::uint64_t (*syncs)(){nullptr};  ///< Returns how many syncs this process has asked for.
+struct SqliteFileInfo {
+  std::string path;                            ///< The path is empty for other stores.
+  std::uint64_t max_events{0};                 ///< 0 means no limit.
+  std::uint64_t max_bytes{0};                  ///< 0 means no limit.
+  std::uint64_t (*get_sync_count)(){nullptr};  ///< Returns how many syncs this process has asked for.
 };
 
 /// Counts periodically on a thread and a connection of its own, and spends about 1% of the time on that. Between
@@ -50,10 +50,10 @@ class StoreFigures {
   /// Returns the status of the relay in this process. While that relay is idle and polls less often, the store is
   /// counted less often too, unless somebody calls latest().
   using GetServiceStatus = std::function<StoreStatus()>;
-  StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, OnFiguresSaved keep = {},
-               std::vector<std::string> expected_sources = {}, GetServiceStatus own = {});
+  StoreFigures(OpenRepository open, SqliteFileInfo file, LogSink log, Memory memory = Memory::none,
+               OnFiguresSaved keep = {}, std::vector<std::string> expected_sources = {}, GetServiceStatus own = {});
 
-  [[nodiscard]] const StoreFile& file() const noexcept { return file_; }
+  [[nodiscard]] const SqliteFileInfo& file() const noexcept { return file_; }
   [[nodiscard]] const std::vector<std::string>& expected_sources() const noexcept { return expected_sources_; }
   [[nodiscard]] StoreStatus service_status() const {
     return get_service_status_ ? get_service_status_() : StoreStatus{};
@@ -73,7 +73,7 @@ class StoreFigures {
 
  private:
   [[nodiscard]] bool should_postpone_count();
-  [[nodiscard]] std::shared_ptr<const Figures> last_count() const;
+  [[nodiscard]] std::shared_ptr<const Figures> cached_figures() const;
   [[nodiscard]] Duration refresh_and_schedule();
   void refresh(bool counts_anew) noexcept;
   void publish(std::shared_ptr<const Figures> figures);
@@ -82,7 +82,7 @@ class StoreFigures {
   void write_sqlite_file_metrics(MetricsPage& page) const;
 
   const OpenRepository open_store_;
-  const StoreFile file_;
+  const SqliteFileInfo file_;
   const LogSink log_;
   const std::vector<std::string> expected_sources_;
   const GetServiceStatus get_service_status_;

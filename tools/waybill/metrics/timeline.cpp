@@ -21,7 +21,7 @@ std::uint64_t counter_increase(std::int64_t before, std::int64_t after) {
 
 }  // namespace
 
-std::uint64_t accepted(const Stats& stats) {
+std::uint64_t total_accepted(const Stats& stats) {
   return std::accumulate(stats.by_status.begin(), stats.by_status.end(), std::uint64_t{0}) + stats.archived +
          stats.purged + stats.dropped + (stats.salvages ? stats.salvages->lost : 0);
 }
@@ -30,7 +30,7 @@ std::uint64_t accepted(const Stats& stats) {
 // So `delivered` is a running sum: the growth of all finished events, less the new cancellations.
 void ActivityTimeline::add(Timestamp time, const Stats& stats) {
   const auto count = [](std::uint64_t number) { return static_cast<std::int64_t>(number); };
-  Sample sample{time, count(accepted(stats))};
+  Sample sample{time, count(total_accepted(stats))};
   sample.cancelled = count(stats.of(Status::cancelled));
   sample.finished = count(stats.of(Status::succeeded) + stats.archived + stats.purged) + sample.cancelled;
   sample.failed = count(stats.of(Status::failed));
@@ -55,7 +55,7 @@ const ActivityTimeline::Sample& ActivityTimeline::at(Timestamp time) const {
   return found == samples_by_minute_.end() ? latest_ : *found;
 }
 
-std::vector<Activity> ActivityTimeline::last(minutes step, std::size_t count) const {
+std::vector<Activity> ActivityTimeline::last_periods(minutes step, std::size_t count) const {
   std::vector<Activity> activity;
   if (samples_by_minute_.empty()) return activity;
   const auto begin_of = [step](Timestamp time) { return Timestamp{time.time_since_epoch() / step * step}; };

@@ -12,7 +12,7 @@
 namespace waybill::server {
 
 /// Returns how many events were ever accepted, wherever they are now.
-[[nodiscard]] std::uint64_t accepted(const Stats& stats);
+[[nodiscard]] std::uint64_t total_accepted(const Stats& stats);
 
 /// Says what has happened in one period.
 struct Activity {
@@ -30,11 +30,11 @@ class ActivityTimeline {
 
   void add(Timestamp time, const Stats& stats);
   /// Returns the periods up to that of the last count, earliest first. Those before the first count are left out.
-  [[nodiscard]] std::vector<Activity> last(std::chrono::minutes step, std::size_t count) const;
+  [[nodiscard]] std::vector<Activity> last_periods(std::chrono::minutes step, std::size_t count) const;
 
   /// A row is a sample in the form in which it is saved.
   using Row = std::array<std::int64_t, 6>;
-  /// Returns what last() needs: the minutes of the last two hours, the hours before, and the last count.
+  /// Returns what last_periods() needs: the minutes of the last two hours, the hours before, and the last count.
   [[nodiscard]] std::vector<Row> rows() const;
   void restore(const std::vector<Row>& rows);
 

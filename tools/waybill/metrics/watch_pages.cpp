@@ -13,7 +13,7 @@ std::optional<HttpResponse> WatchPages::answer(const HttpRequest& request) const
     return HttpResponse{.status = 405, .body = "only GET\n", .headers = {{"Allow", "GET"}}};
   if (request.path == "/metrics") return metrics(request);
   if (request.path == "/livez") return HttpResponse{200, "alive\n"};
-  const std::string problem = sources_.problem();
+  const std::string problem = callbacks_.readiness_problem();
   return problem.empty() ? HttpResponse{200, "ready\n"} : HttpResponse{503, problem + "\n"};
 }
 
@@ -23,7 +23,7 @@ HttpResponse WatchPages::metrics(const HttpRequest& request) const {
     if (const auto* refused = std::get_if<HttpResponse>(&checked)) return *refused;
   }
   MetricsPage page;
-  sources_.write(page);
+  callbacks_.write_metrics(page);
   write_process_metrics(page);
   return {200, page.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }

@@ -16,12 +16,12 @@ class WatchPages {
  public:
   /// Both are called from many threads at once.
   struct Sources {
-    std::function<void(MetricsPage& page)> write;
-    std::function<std::string()> problem;  ///< Returns why the work is not done, or an empty text.
+    std::function<void(MetricsPage& page)> write_metrics;
+    std::function<std::string()> readiness_problem;  ///< Returns why the work is not done, or an empty text.
   };
   /// With `access`, metrics are only for those who may read.
   explicit WatchPages(Sources sources, std::optional<Access> access = {})
-      : sources_(std::move(sources)), access_(std::move(access)) {}
+      : callbacks_(std::move(sources)), access_(std::move(access)) {}
 
   /// Returns nullopt for a request of any other path.
   [[nodiscard]] std::optional<HttpResponse> answer(const HttpRequest& request) const;
@@ -29,7 +29,7 @@ class WatchPages {
  private:
   [[nodiscard]] HttpResponse metrics(const HttpRequest& request) const;
 
-  Sources sources_;
+  Sources callbacks_;
   std::optional<Access> access_;
 };
 

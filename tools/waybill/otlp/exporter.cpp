@@ -36,7 +36,7 @@ void Exporter::add(std::vector<Span> spans, std::size_t sampled) {
   spans.resize(std::min(spans.size(), settings_.max_queued_spans - before));
   std::move(spans.begin(), spans.end(), std::back_inserter(queue_));
   dropped_spans_ += sampled - spans.size();
-  if (before < spans_per_request_ && queue_.size() >= spans_per_request_) changed_.notify_one();
+  if (before < spans_per_request_ && queue_.size() >= spans_per_request_) batch_ready_or_stop_.notify_one();
 }
 
 void Exporter::start(cli::Observer::WriteMetrics write) {
@@ -49,7 +49,7 @@ void Exporter::stop() {
     const std::lock_guard lock(mutex_);
     stop_deadline_ = Clock::now() + settings_.shutdown_flush_timeout;
   }
-  changed_.notify_one();
+  batch_ready_or_stop_.notify_one();
   thread_.join();
 }
 
@@ -83,7 +83,7 @@ void Exporter::send_until_stopped() {
 
 bool Exporter::wait_until(Clock::time_point time) {
   std::unique_lock lock(mutex_);
-  changed_.wait_until(
+  batch_ready_or_stop_.wait_until(
       lock, time, [this] { return stop_deadline_ || (spans_in_request_ == 0 && queue_.size() >= spans_per_request_); });
   return !stop_deadline_;
 }

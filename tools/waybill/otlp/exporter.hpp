@@ -55,7 +55,7 @@ class Exporter {
   const Timestamp start_time_{SystemClock{}.now()};
 
   mutable std::mutex mutex_;
-  std::condition_variable changed_;
+  std::condition_variable batch_ready_or_stop_;
   std::deque<Span> queue_;
   std::optional<Clock::time_point> stop_deadline_;  ///< The deadline is set by stop().
   std::atomic<std::uint64_t> dropped_spans_{0};

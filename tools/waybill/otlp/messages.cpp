@@ -63,8 +63,8 @@ void append_attribute(std::string& out, std::string_view key, std::int64_t numbe
 
 struct OperationNames {
   std::string_view name;
-  std::string_view type;  ///< The semantic conventions for messaging define it.
-  std::string_view kind;  ///< SpanKind: 3 client, 4 producer
+  std::string_view type;       ///< The semantic conventions for messaging define it.
+  std::string_view span_kind;  ///< SpanKind: 3 client, 4 producer
 };
 constexpr std::array<OperationNames, 3> kOperations{
     {{"append", "send", "4"}, {"claim", "receive", "3"}, {"deliver", "send", "3"}}};
@@ -77,10 +77,10 @@ void append_span(std::string& out, const Span& span, std::uint64_t id) {
   if (span.context.parent_span_id != 0) append_hex(out.append(R"(","parentSpanId":")"), span.context.parent_span_id);
   out.append(R"(","startTimeUnixNano":")").append(nanoseconds_of(span.period.start));
   out.append(R"(","endTimeUnixNano":")").append(nanoseconds_of(span.period.end));
-  out.append(R"(","kind":)").append(operation.kind);
+  out.append(R"(","kind":)").append(operation.span_kind);
   append_json_string(out.append(R"(,"name":)"),
                      std::string{operation.name} + (span.topic.empty() ? "" : " ") + span.topic);
-  if (!span.context.state.empty()) append_json_string(out.append(R"(,"traceState":)"), span.context.state);
+  if (!span.context.tracestate.empty()) append_json_string(out.append(R"(,"traceState":)"), span.context.tracestate);
   if (span.failed) {
     append_json_string(out.append(R"(,"status":{"code":2,"message":)"), without_secrets(span.reason));
     out += '}';
@@ -92,7 +92,7 @@ void append_span(std::string& out, const Span& span, std::uint64_t id) {
   append_attribute(out, "messaging.destination.name", span.topic);
   append_attribute(out, "waybill.event_type", span.event_type);
   append_attribute(out, "waybill.route", span.route);
-  append_attribute(out, "waybill.batch", span.batch);
+  append_attribute(out, "waybill.batch", span.batch_size);
   append_attribute(out, "waybill.attempt", span.attempt);
   append_attribute(out, "waybill.outcome", span.outcome);
   if (span.failed) append_attribute(out, "error.type", span.outcome);

@@ -29,7 +29,7 @@ struct Span {
   std::string event_type{};
   std::string topic{};
   std::string route{};
-  std::int64_t batch{0};       ///< So many events went in the same call.
+  std::int64_t batch_size{0};  ///< So many events went in the same call.
   std::int64_t attempt{0};     ///< The attempt counts from 1, and is 0 before the first attempt.
   std::string_view outcome{};  ///< The text must have static lifetime.
   bool failed{false};

@@ -28,7 +28,7 @@ std::string env_value(const std::string& name) {
 }
 
 /// Returns the name of the signal's own variable if that is set, else of the one for all signals.
-std::string exporter_variable(const std::string& signal, const char* what) {
+std::string exporter_variable_name(const std::string& signal, const char* what) {
   const std::string own = "OTEL_EXPORTER_OTLP_" + signal + "_" + what;
   return env_value(own).empty() ? std::string{"OTEL_EXPORTER_OTLP_"} + what : own;
 }
@@ -103,9 +103,9 @@ std::string collector_url(const std::string& text, std::string_view path, const 
 /// `path` is added to the general endpoint but not to a signal's own. The protocol is read only to warn of an
 /// unsupported one, since the requests are always JSON.
 std::string url_in_environment(const std::string& signal, std::string_view path, VariableWarnings& faults) try {
-  const std::string name = exporter_variable(signal, "ENDPOINT");
+  const std::string name = exporter_variable_name(signal, "ENDPOINT");
   if (env_value(name).empty()) return {};
-  (void)env_choice(exporter_variable(signal, "PROTOCOL"), "http/json|http/protobuf", faults);
+  (void)env_choice(exporter_variable_name(signal, "PROTOCOL"), "http/json|http/protobuf", faults);
   return collector_url(env_value(name), name == "OTEL_EXPORTER_OTLP_ENDPOINT" ? path : "", name + " is ignored");
 } catch (const ConfigError& error) {
   faults.insert(error.what());
@@ -122,8 +122,8 @@ std::optional<CollectorEndpoint> collector_endpoint_of(const std::string& signal
   const std::string url = detail::find_choice(flag, "env").empty() ? collector_url(flag, path, "--otlp")
                                                                    : url_in_environment(signal, path, faults);
   if (url.empty()) return std::nullopt;
-  const auto file = [&](const char* what) { return env_file_path(exporter_variable(signal, what), url, faults); };
-  return CollectorEndpoint{url, env_key_values(exporter_variable(signal, "HEADERS"), faults), file("CERTIFICATE"),
+  const auto file = [&](const char* what) { return env_file_path(exporter_variable_name(signal, what), url, faults); };
+  return CollectorEndpoint{url, env_key_values(exporter_variable_name(signal, "HEADERS"), faults), file("CERTIFICATE"),
                            file("CLIENT_CERTIFICATE"), file("CLIENT_KEY")};
 }
 

@@ -57,7 +57,7 @@ std::optional<TraceContext> context_in_headers(std::string_view headers) {
     if (name == "traceparent") context = read_traceparent(json_unquote(value));
     if (name == "tracestate") state = json_unquote(value);
   }
-  if (context && state.size() <= kMaxTracestateBytes) context->state = std::move(state);
+  if (context && state.size() <= kMaxTracestateBytes) context->tracestate = std::move(state);
   return context;
 }
 

@@ -14,7 +14,7 @@ struct TraceContext {
   std::uint64_t trace_id_low{0};
   std::uint64_t parent_span_id{0};  ///< The parent is the producer's span, or 0.
   std::optional<bool> sampled{};    ///< The producer's decision to sample, if there was one.
-  std::string state{};              ///< The state holds the header tracestate.
+  std::string tracestate{};         ///< The state holds the header tracestate.
 };
 
 /// Reads the header traceparent, or else trace_id. An event with neither gets a trace that is made of its number and

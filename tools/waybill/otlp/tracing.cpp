@@ -47,7 +47,7 @@ class TracedCall {
     span.event_no = truncated_attribute(event.event_no);
     span.event_type = truncated_attribute(event.event_type);
     if (event.topic) span.topic = truncated_attribute(*event.topic);
-    span.batch = batch_size_;
+    span.batch_size = batch_size_;
     return &span;
   }
 
@@ -242,7 +242,7 @@ class ExportingObserver final : public cli::Observer {
     return std::make_unique<TracedTransport>(name, std::move(transport), exporter_);
   }
   [[nodiscard]] bool wants_metrics() const override { return exporter_.settings().metrics.has_value(); }
-  std::shared_ptr<void> start(const WriteMetrics& write) override {
+  std::shared_ptr<void> start_exporting(const WriteMetrics& write) override {
     exporter_.start(write);
     return {&exporter_, [](Exporter* exporter) { exporter->stop(); }};
   }

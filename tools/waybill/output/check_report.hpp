@@ -37,11 +37,11 @@ struct CheckOptions : HealthOptions {
 };
 
 struct CheckReport {
-  int status{0};       ///< The plug-in's exit status: 0 ok, 1 warning, 2 critical.
+  int exit_status{0};  ///< The plug-in's exit status: 0 ok, 1 warning, 2 critical.
   std::string line{};  ///< The line has no line break.
 };
 
-/// The header in which /check answers with CheckReport::status.
+/// The header in which /check answers with CheckReport::exit_status.
 inline constexpr const char* kCheckStatusHeader = "Waybill-Check";
 
 /// The session spells the commands of the advice, and names the sources to expect. Throws StorageError.

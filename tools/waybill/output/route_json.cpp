@@ -76,7 +76,7 @@ ordered_json command_result_json(const CommandResult& result) {
   return object;
 }
 
-ordered_json group_json(const FailureGroup& group) {
+ordered_json failure_group_json(const FailureGroup& group) {
   const auto values = [](const GroupValues& of) { return json_object({{"values", of.some}, {"more", of.more}}); };
   return json_object(
       {{"group", group.id},

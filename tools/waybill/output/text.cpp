@@ -69,7 +69,7 @@ void Table::add(std::vector<std::string> cells) {
   rows_.push_back(std::move(cells));
 }
 
-std::string Table::line(const std::vector<std::string>& cells) const {
+std::string Table::format_row(const std::vector<std::string>& cells) const {
   std::string text;
   for (std::size_t index = 0; index < cells.size(); ++index) {
     const std::string padding(widths_[index] - width_of(cells[index]), ' ');
@@ -83,10 +83,10 @@ void Table::print() {
   if (!is_header_printed_) {
     std::vector<std::string> titles;
     for (const Column& column : columns_) titles.push_back(column.title);
-    print_line(line(titles));
+    print_line(format_row(titles));
     is_header_printed_ = true;
   }
-  for (const auto& row : rows_) print_line(line(row));
+  for (const auto& row : rows_) print_line(format_row(row));
   rows_.clear();
 }
 

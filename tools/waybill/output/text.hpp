@@ -40,7 +40,7 @@ class Table {
   void print();
 
  private:
-  [[nodiscard]] std::string line(const std::vector<std::string>& cells) const;
+  [[nodiscard]] std::string format_row(const std::vector<std::string>& cells) const;
 
   std::vector<Column> columns_;
   std::vector<std::size_t> widths_;

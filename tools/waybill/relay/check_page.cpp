@@ -43,9 +43,9 @@ CheckOptions parse_check_options(const server::Fields& query) {
 }
 
 server::HttpResponse check_response(const CheckReport& report, bool is_json) {
-  server::HttpResponse response{report.status == 0 ? 200U : 503U, report.line + "\n"};
+  server::HttpResponse response{report.exit_status == 0 ? 200U : 503U, report.line + "\n"};
   if (is_json) response.content_type = "application/json";
-  response.headers = {{kCheckStatusHeader, std::to_string(report.status)}, {"Cache-Control", "no-store"}};
+  response.headers = {{kCheckStatusHeader, std::to_string(report.exit_status)}, {"Cache-Control", "no-store"}};
   return response;
 }
 

@@ -34,7 +34,7 @@ class Observer {
   [[nodiscard]] virtual bool wants_metrics() const { return false; }
   /// Exports in the background while the result lives; its end sends what is left. `write` may be empty, and is only
   /// called if wants_metrics().
-  [[nodiscard]] virtual std::shared_ptr<void> start(const WriteMetrics& /*write*/) { return nullptr; }
+  [[nodiscard]] virtual std::shared_ptr<void> start_exporting(const WriteMetrics& /*write*/) { return nullptr; }
 };
 
 }  // namespace waybill::cli

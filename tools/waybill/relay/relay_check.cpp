@@ -56,7 +56,7 @@ void dry_run_open_destinations(const RelayArguments& arguments, std::span<const 
 
 void check_relay(const Session& session, const RelayArguments& arguments, std::span<const Session> stores) {
   ListenCheck places{arguments.verb, session.log()};
-  if (!arguments.listen.empty()) places.address(server::ListenAddress::parse(arguments.listen));
+  if (!arguments.listen.empty()) places.check_address(server::ListenAddress::parse(arguments.listen));
 #ifdef WAYBILL_WITH_SERVE
   (void)access_to_dashboard(arguments);
 #endif
@@ -100,7 +100,7 @@ void validate_relay_settings(const RelayArguments& arguments, std::span<const Se
     if (!store.common.served_as.empty()) store.stores.check(store.common.store);
   });
   // Only the store can tell whether a relay without routes has subscriptions to serve.
-  const auto has_no_routes = [&](const Session& store) { return effective_routes(arguments.to, store).empty(); };
+  const auto has_no_routes = [&](const Session& store) { return effective_routes(arguments.to_flags, store).empty(); };
   dry_run_open_destinations(arguments, stores, [](const std::string&) {}, has_no_routes, {});
 }
 

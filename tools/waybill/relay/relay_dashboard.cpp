@@ -8,7 +8,7 @@
 namespace waybill::cli {
 
 server::Access access_to_dashboard(const RelayArguments& arguments) {
-  const std::string& file = arguments.listen_tokens;
+  const std::string& file = arguments.listen_tokens_file;
   if (file.empty()) return server::Access{}.read_only_copy();
   return server::Access::from_text(read_settings(file, "--listen-tokens"), file).read_only_copy();
 }
@@ -29,14 +29,14 @@ std::optional<server::HttpResponse> RelayDashboard::answer(const server::HttpReq
   if (path != "/" && path != "/check" && !path.starts_with("/dashboard/") && !path.starts_with("/api/")) return {};
   if (request.method != "GET" && request.method != "HEAD")
     return server::HttpResponse{.status = 405, .body = "only GET\n", .headers = {{"Allow", "GET"}}};
-  if (path == "/check") return check(request);
+  if (path == "/check") return answer_health_check(request);
   if (listens_on_loopback_ || access_.needs_token()) return service_.answer(request);
   return server::HttpResponse{404,
                               "other machines can reach this address, so the dashboard needs --listen-tokens FILE; "
                               "there are /check, /metrics, /livez and /readyz\n"};
 }
 
-server::HttpResponse RelayDashboard::check(const server::HttpRequest& request) const {
+server::HttpResponse RelayDashboard::answer_health_check(const server::HttpRequest& request) const {
   const bool is_known = std::holds_alternative<server::Caller>(access_.check(request, server::Role::read));
   const bool is_trusted = is_known && (listens_on_loopback_ || access_.needs_token());
   try {

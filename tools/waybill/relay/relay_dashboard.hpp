@@ -19,7 +19,7 @@ class RelayDashboard {
   [[nodiscard]] std::optional<server::HttpResponse> answer(const server::HttpRequest& request) const;
 
  private:
-  [[nodiscard]] server::HttpResponse check(const server::HttpRequest& request) const;
+  [[nodiscard]] server::HttpResponse answer_health_check(const server::HttpRequest& request) const;
 
   const Session& session_;
   const server::StoreFigures& figures_;

@@ -176,7 +176,7 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
     ServedStore served{.store = connect(store), .name = store.common.served_as};
     if (arguments.sources) served.sources = arguments.sources(store);
     if (arguments.has_routes()) {
-      served.routes = effective_routes(arguments.to, store);
+      served.routes = effective_routes(arguments.to_flags, store);
       served.subscriptions = store.common.subscriptions;
       served.advice = "--retry spreads attempts over a longer time; " + advice_to_retry_dead_events(store);
     }
@@ -217,7 +217,7 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     warn_if_partitions_on_device(store, arguments);
   }
   raise_open_file_limit(arguments, options);
-  if (arguments.check) {
+  if (arguments.check_only) {
     check_relay(session, arguments, stores);
     return kDone;
   }

@@ -15,13 +15,13 @@ constexpr const char* kListenHelp = "serve metrics, health checks and a dashboar
 struct RelayArguments {
   std::string verb{"relay"};
   ServiceOptions service{};  ///< What flags set directly. The stores are added later.
-  std::vector<std::string> to{};
+  std::vector<std::string> to_flags{};
   std::size_t workers{1};
   std::string order{"none"};
   std::string dead_head{"block"};
   std::string retry{RetryPolicy{}.to_string()};
   std::string listen{};
-  std::string listen_tokens{};
+  std::string listen_tokens_file{};
   std::vector<std::string> allowed_destination_globs{};  ///< The globs of --allow-destination.
   /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};
@@ -29,7 +29,7 @@ struct RelayArguments {
   std::function<std::shared_ptr<void>(const RelayService&)> while_running{};
   bool drain{false};
   bool fail_on_dead{false};
-  bool check{false};
+  bool check_only{false};
   bool create_tables{false};
 
   [[nodiscard]] bool has_routes() const { return verb != "consume"; }
@@ -40,7 +40,7 @@ struct RelayArguments {
                                              const std::function<Store(const Session&)>& connect);
 [[nodiscard]] Connectors service_connectors(const RelayArguments& arguments, const TransportRegistry& transports);
 
-/// Runs the service, or with `check` only opens what that takes. Returns the exit status.
+/// Runs the service, or with `check_only` only opens what that takes. Returns the exit status.
 [[nodiscard]] int run_relay(const RelayArguments& arguments, const Session& session);
 
 }  // namespace waybill::cli

@@ -31,7 +31,7 @@ std::optional<server::Access> access_to_metrics(const std::string& listen) {
 
 RelayMonitor::RelayMonitor(const MonitoredService& watched, const RelayArguments& arguments)
     : monitored_(watched),
-      endpoints_({[this](MetricsPage& page) { write(page); }, {}}, access_to_metrics(arguments.listen)) {
+      endpoints_({[this](MetricsPage& page) { write_metrics(page); }, {}}, access_to_metrics(arguments.listen)) {
   using server::StoreFigures;
   // Each StoreFigures counts its store periodically on its own thread, so that reading the metrics runs no query.
   for (const Session& store : watched.stores)
@@ -69,7 +69,7 @@ HttpResponse RelayMonitor::readiness() const {
   return is_ready ? HttpResponse{200, "ready\n" + problems} : HttpResponse{503, problems};
 }
 
-void RelayMonitor::write(MetricsPage& page) const {
+void RelayMonitor::write_metrics(MetricsPage& page) const {
   for (std::size_t at = 0; at < monitored_.stores.size(); ++at) {
     const StoreStatus status = monitored_.service.status(at);
     MetricsPage own;

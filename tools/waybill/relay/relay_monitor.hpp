@@ -22,7 +22,7 @@ class RelayMonitor {
   /// Throws ConfigError.
   RelayMonitor(const MonitoredService& watched, const RelayArguments& arguments);
 
-  void write(server::MetricsPage& page) const;
+  void write_metrics(server::MetricsPage& page) const;
 
  private:
   [[nodiscard]] server::HttpResponse answer(const server::HttpRequest& request) const;

@@ -38,7 +38,7 @@ RelayMonitoringScope::RelayMonitoringScope(const MonitoredService& watched,
 }
 
 void RelayMonitoringScope::begin() {
-  export_guard_ = observer_.start([this](server::MetricsPage& page) { write(page); });
+  export_guard_ = observer_.start_exporting([this](server::MetricsPage& page) { write_metrics(page); });
   if (const std::optional<Duration> limit = server::systemd_watchdog_timeout()) feed_watchdog(*limit);
 }
 
@@ -65,9 +65,9 @@ void RelayMonitoringScope::feed_watchdog(Duration limit) {
   });
 }
 
-void RelayMonitoringScope::write([[maybe_unused]] server::MetricsPage& page) const {
+void RelayMonitoringScope::write_metrics([[maybe_unused]] server::MetricsPage& page) const {
 #if defined(WAYBILL_WITH_SERVE)
-  monitor_->write(page);
+  monitor_->write_metrics(page);
 #elif defined(WAYBILL_WITH_OTLP)
   for (std::size_t at = 0; at < monitored_.stores.size(); ++at) {
     server::MetricsPage own;

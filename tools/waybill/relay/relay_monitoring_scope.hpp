@@ -38,7 +38,7 @@ class RelayMonitoringScope {
   void end();
 
  private:
-  void write(server::MetricsPage& page) const;
+  void write_metrics(server::MetricsPage& page) const;
   void feed_watchdog(Duration limit);
 
   const MonitoredService monitored_;

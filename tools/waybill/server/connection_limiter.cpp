@@ -16,7 +16,7 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::chrono::milliseconds kCheckIntervalWithRoom{500};
+constexpr std::chrono::milliseconds kCheckIntervalWhenNotFull{500};
 constexpr std::chrono::milliseconds kCheckIntervalWhenFull{50};
 constexpr std::chrono::milliseconds kCheckIntervalWithQueue{5};
 constexpr std::chrono::seconds kIdleTimeBeforeEviction{5};
@@ -30,7 +30,7 @@ void shut_down(ConnectionSlot& slot) {
 }  // namespace
 
 ConnectionLimiter::ConnectionLimiter(int listener, const HttpServerOptions& options, RateLimitedLog& log)
-    : listener_(listener),
+    : listening_socket_(listener),
       options_(options),
       log_(log),
       capacity_(std::max(
@@ -80,14 +80,14 @@ void ConnectionLimiter::enforce_limits_loop() {
   while (!is_stopping_) {
     const SteadyTime now = SteadyTime::clock::now();
     const bool is_full = slots_.size() >= capacity_;
-    const std::size_t waiting = is_full || oldest_queued_at_ ? accept_queue_length(listener_) : 0;
+    const std::size_t waiting = is_full || oldest_queued_at_ ? accept_queue_length(listening_socket_) : 0;
     oldest_queued_at_ = waiting > 0 ? std::optional{oldest_queued_at_.value_or(now)} : std::nullopt;
     has_long_accept_queue_ = now - oldest_queued_at_.value_or(now) > kLongAcceptQueueWait;
     close_overdue_connections(now);
     evict_for_waiting_clients(waiting, now);
     changed_.wait_for(lock, waiting > 0 ? kCheckIntervalWithQueue
                             : is_full   ? kCheckIntervalWhenFull
-                                        : kCheckIntervalWithRoom);
+                                        : kCheckIntervalWhenNotFull);
   }
 }
 
@@ -96,11 +96,11 @@ void ConnectionLimiter::enforce_limits_loop() {
 void ConnectionLimiter::close_overdue_connections(SteadyTime now) {
   for (ConnectionSlot& slot : slots_) {
     Duration limit = options_.idle + options_.longest;
-    if (slot.phase == ConnectionPhase::head) limit = std::min(limit, options_.head);
+    if (slot.phase == ConnectionPhase::reading_headers) limit = std::min(limit, options_.head);
     if (slot.phase == ConnectionPhase::idle)
       limit = options_.idle + options_.head;  // A request line may be trickling in.
-    const bool sends = slot.phase != ConnectionPhase::sending_response && slot.phase != ConnectionPhase::handler &&
-                       slot.phase != ConnectionPhase::closing;
+    const bool sends = slot.phase != ConnectionPhase::sending_response &&
+                       slot.phase != ConnectionPhase::awaiting_handler && slot.phase != ConnectionPhase::closing;
     if (sends && now - slot.phase_started_at > limit) shut_down(slot);
   }
 }
@@ -125,7 +125,7 @@ void ConnectionLimiter::evict_for_waiting_clients(std::size_t waiting, SteadyTim
     }
     shut_down(*slot);
     log_.tell(LogLevel::warning, "HTTP: all " + std::to_string(capacity_) + " connections are taken; slow ones from " +
-                                     slot->address + " are closed to make room");
+                                     slot->peer_address + " are closed to make room");
   }
 }
 

@@ -39,7 +39,7 @@ class ConnectionLimiter {
   void close_overdue_connections(SteadyTime now);
   void evict_for_waiting_clients(std::size_t waiting, SteadyTime now);
 
-  const int listener_;
+  const int listening_socket_;
   const HttpServerOptions& options_;
   RateLimitedLog& log_;
   const unsigned capacity_;

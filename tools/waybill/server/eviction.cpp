@@ -37,11 +37,11 @@ std::optional<ConnectionPhase> busiest_phase(const std::list<ConnectionSlot>& sl
   for (const ConnectionSlot& slot : slots) ++counts[static_cast<std::size_t>(slot.phase)];
   const auto count = [&](ConnectionPhase phase) { return counts[static_cast<std::size_t>(phase)]; };
   // Connections without an accepted request go first, as long as there are more of them than new clients explain.
-  for (const ConnectionPhase phase : {ConnectionPhase::discarding_body, ConnectionPhase::head})
+  for (const ConnectionPhase phase : {ConnectionPhase::discarding_body, ConnectionPhase::reading_headers})
     if (count(phase) > slots.size() / 4) return phase;
   const ConnectionPhase largest =
-      std::max({ConnectionPhase::discarding_body, ConnectionPhase::head, ConnectionPhase::idle,
-                ConnectionPhase::sending_response, ConnectionPhase::body},
+      std::max({ConnectionPhase::discarding_body, ConnectionPhase::reading_headers, ConnectionPhase::idle,
+                ConnectionPhase::sending_response, ConnectionPhase::reading_body},
                [&](ConnectionPhase a, ConnectionPhase b) { return count(a) < count(b); });
   if (count(largest) <= slots.size() / 8) return std::nullopt;
   return largest;
@@ -51,7 +51,7 @@ std::optional<ConnectionPhase> busiest_phase(const std::list<ConnectionSlot>& sl
 
 ConnectionSlot::ConnectionSlot(int descriptor, std::string client, SteadyTime connected, SteadyTime now)
     : socket(descriptor),
-      address(std::move(client)),
+      peer_address(std::move(client)),
       phase_started_at(now),
       grace_until(std::max(connected + kEvictionGrace, now + kMinTimeBeforeEviction)),
       progress_credit_until(now) {}
@@ -63,7 +63,7 @@ void ConnectionSlot::enter_phase(ConnectionPhase next, SteadyTime now) {
   phase_started_at = progress_credit_until = now;
   if (next == ConnectionPhase::idle)
     grace_until = now + kIdleEvictionGrace;
-  else if (next == ConnectionPhase::head)
+  else if (next == ConnectionPhase::reading_headers)
     grace_until = now + kEvictionGrace;
   else
     grace_until = std::max(grace_until, now + kMinTimeBeforeEviction);
@@ -88,7 +88,7 @@ ConnectionSlot* next_to_evict(std::list<ConnectionSlot>& slots, SteadyTime now) 
   SlotsOfAddress largest;
   for (ConnectionSlot& slot : slots) {
     if (slot.phase != phase) continue;
-    SlotsOfAddress& group = by_address[slot.address];
+    SlotsOfAddress& group = by_address[slot.peer_address];
     ++group.size;
     if (group.slowest == nullptr || slot.progress_credit_until < group.slowest->progress_credit_until)
       group.slowest = &slot;

@@ -14,12 +14,12 @@ using SteadyTime = std::chrono::steady_clock::time_point;
 
 /// What a connection waits for.
 enum class ConnectionPhase {
-  head,             ///< The TLS handshake, or a request's line and headers.
+  reading_headers,  ///< The TLS handshake, or a request's line and headers.
   discarding_body,  ///< The end of a body that is refused anyway.
-  body,
+  reading_body,
   sending_response,  ///< The client, which has to read its response.
   idle,              ///< The next request.
-  handler,           ///< The server itself.
+  awaiting_handler,  ///< The server itself.
   closing,
 };
 
@@ -32,8 +32,8 @@ struct ConnectionSlot {
   void credit_transferred_bytes(std::size_t bytes, SteadyTime now);
 
   int socket;
-  std::string address;
-  ConnectionPhase phase{ConnectionPhase::head};
+  std::string peer_address;
+  ConnectionPhase phase{ConnectionPhase::reading_headers};
   SteadyTime phase_started_at;  ///< The start of its phase.
   SteadyTime grace_until;  ///< The connection is not evicted before this, by when a prompt client has left its phase.
   SteadyTime progress_credit_until;  ///< The credit starts at `phase_started_at` and moves on with each byte. The

@@ -29,7 +29,7 @@ class ClientSocket {
   ClientSocket& operator=(const ClientSocket&) = delete;
 
   /// Returns 0, or the number of the error.
-  int exchange(const addrinfo& server, const std::string& request, std::string& answer) const {
+  int send_and_receive(const addrinfo& server, const std::string& request, std::string& answer) const {
     if (::connect(descriptor_, server.ai_addr, server.ai_addrlen) != 0 && errno != EINPROGRESS) return errno;
     if (!poll_until_deadline(POLLOUT)) return ETIMEDOUT;
     if (::send(descriptor_, request.data(), request.size(), MSG_NOSIGNAL) < 0) return errno;
@@ -83,7 +83,7 @@ HttpResponse http_get(const ListenAddress& address, const std::string& target, D
   int error = 0;
   for (const addrinfo* server = found; server != nullptr; server = server->ai_next) {
     std::string answer;
-    error = ClientSocket{server->ai_family, until}.exchange(*server, request, answer);
+    error = ClientSocket{server->ai_family, until}.send_and_receive(*server, request, answer);
     if (error == 0) return parse_http_response(answer);
   }
   throw StorageError(ErrorCode::unavailable, "no answer from " + host + ": " + std::strerror(error));

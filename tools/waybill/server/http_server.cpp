@@ -3,9 +3,10 @@
 //
 // libmicrohttpd (MHD, "the library") calls on_request() several times for each request, on the server's thread:
 // - With the headers. This creates the IncomingRequest, which lives until on_completed().
-// - With each part of the body. receive() appends it to a spool, a buffer that overflows into a temporary file.
+// - With each part of the body. receive_body_chunk() appends it to a spool, a buffer that overflows into a temporary
+// file.
 // - At the end of the body. begin() suspends the connection, and starts the work that will resume it.
-// - After the connection was resumed. take() fetches the response from `IncomingRequest::answer`, and sends it.
+// - After the connection was resumed. take() fetches the response from `IncomingRequest::get_response`, and sends it.
 //
 // Each step is reported to the ConnectionLimiter, which closes connections that are overdue or too slow.
 
@@ -60,12 +61,12 @@ struct IncomingRequest {
   bool is_body_wanted{true};  ///< The handler needs the body.
   /// An error found while the body arrives. It is sent after the body, since a client that still writes might miss it.
   std::optional<HttpResponse> refusal;
-  LateAnswer answer;  ///< Returns the response once the connection is resumed. It is empty until begin().
+  LateAnswer get_response;  ///< Returns the response once the connection is resumed. It is empty until begin().
   bool is_response_spooled{false};
 };
 
 /// Counts requests. Thread-safe; add() notifies under the lock, because a waiter may destroy this once it wakes.
-class RequestCount {
+class RequestCounter {
  public:
   void add(int by) {
     const std::lock_guard lock{mutex_};
@@ -118,11 +119,11 @@ class SuspendedConnections {
     for (MHD_Connection* connection : others) MHD_resume_connection(connection);
     count_.add(-static_cast<int>(others.size()));
   }
-  void wait_until_zero(Duration patience) { count_.wait_until_zero(patience); }
-  void wait_until_zero() { count_.wait_until_zero(); }
+  void wait_until_empty(Duration patience) { count_.wait_until_zero(patience); }
+  void wait_until_empty() { count_.wait_until_zero(); }
 
  private:
-  RequestCount count_;
+  RequestCounter count_;
   std::mutex mutex_;
   bool is_wakeup_pending_{false};
   std::vector<MHD_Connection*> connections_to_resume_;
@@ -172,7 +173,7 @@ struct HttpServer::Impl {
   Impl(const HttpServerOptions& server_options, Handler request_handler, LogSink sink)
       : options(server_options), handler(std::move(request_handler)), log(std::move(sink)) {
     const int socket = ::fcntl(listener.descriptor(), F_DUPFD_CLOEXEC, 0);  // The daemon closes it.
-    if (socket >= 0) start(socket);
+    if (socket >= 0) start_daemon(socket);
     if (daemon != nullptr) return;
     if (socket >= 0) ::close(socket);
     throw ConfigError(options.certificate.empty()
@@ -181,26 +182,27 @@ struct HttpServer::Impl {
   }
   ~Impl() {
     is_shutting_down = true;
-    suspended.wait_until_zero(kShutdownGrace);
+    suspended_connections.wait_until_empty(kShutdownGrace);
     is_shutdown_grace_over = true;
-    suspended.wait_until_zero();  // No connection may be suspended when the daemon stops.
+    suspended_connections.wait_until_empty();  // No connection may be suspended when the daemon stops.
     unsent_responses.wait_until_zero(kShutdownGrace);
     MHD_stop_daemon(daemon);
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  void start(int socket);
+  void start_daemon(int socket);
   void warn_of_old_tls(MHD_Connection* connection);
-  void receive(IncomingRequest& incoming, std::string_view part);
-  MHD_Result take(MHD_Connection* connection, IncomingRequest& incoming, const char* data, std::size_t& size);
-  void begin(MHD_Connection* connection, IncomingRequest& incoming);
-  [[nodiscard]] HttpResponse handle(IncomingRequest& incoming);
+  void receive_body_chunk(IncomingRequest& incoming, std::string_view part);
+  MHD_Result continue_request(MHD_Connection* connection, IncomingRequest& incoming, const char* data,
+                              std::size_t& size);
+  void dispatch_request(MHD_Connection* connection, IncomingRequest& incoming);
+  [[nodiscard]] HttpResponse run_handler(IncomingRequest& incoming);
   [[nodiscard]] HttpResponse spool_large_body(IncomingRequest& incoming, HttpResponse response);
   [[nodiscard]] HttpResponse no_room_response();
   [[nodiscard]] HttpResponse answer_catching_errors(const HttpRequest& request,
                                                     const LateAnswer& answer) const noexcept;
-  MHD_Result send(MHD_Connection* connection, IncomingRequest& incoming, const HttpResponse& response);
+  MHD_Result queue_response(MHD_Connection* connection, IncomingRequest& incoming, const HttpResponse& response);
   static void* on_request_line(void* self, const char*, MHD_Connection* connection);
   static MHD_Result on_request(void* self, MHD_Connection* connection, const char* url, const char* method, const char*,
                                const char* data, std::size_t* size, void** state);
@@ -220,12 +222,12 @@ struct HttpServer::Impl {
   std::atomic<bool> is_shutdown_grace_over{false};  ///< Requests that still wait in a lane are then refused.
   ConnectionLimiter limiter{listener.descriptor(), options, error_log};
   SpoolBudget spool_budget{kMaxBodyBytesInMemory, kMaxTotalBodyBytes + options.max_body};
-  SuspendedConnections suspended;
-  RequestCount unsent_responses;                        ///< Requests whose response is not completely sent yet.
+  SuspendedConnections suspended_connections;
+  RequestCounter unsent_responses;                      ///< Requests whose response is not completely sent yet.
   std::map<std::string_view, WorkerPool> worker_pools;  ///< Only the server's thread uses them.
 };
 
-void HttpServer::Impl::start(int socket) {
+void HttpServer::Impl::start_daemon(int socket) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(options.idle).count();
   const auto as_value = [](auto number) { return static_cast<std::intptr_t>(number); };
   std::vector<MHD_OptionItem> items{{MHD_OPTION_LISTEN_SOCKET, socket, nullptr},
@@ -264,7 +266,7 @@ void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, voi
 
 void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection* connection) {
   auto& impl = *static_cast<Impl*>(self);
-  impl.limiter.enter_phase(slot_of(connection), ConnectionPhase::head);
+  impl.limiter.enter_phase(slot_of(connection), ConnectionPhase::reading_headers);
   impl.warn_of_old_tls(connection);
   return nullptr;
 }
@@ -272,7 +274,7 @@ void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection*
 void HttpServer::Impl::warn_of_old_tls(MHD_Connection* connection) {
   const MHD_ConnectionInfo* tls = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL);
   if (tls == nullptr || tls->protocol >= GNUTLS_TLS1_2) return;
-  outdated_tls_log.tell(LogLevel::warning, "the client " + slot_of(connection).address + " uses TLS " +
+  outdated_tls_log.tell(LogLevel::warning, "the client " + slot_of(connection).peer_address + " uses TLS " +
                                                (tls->protocol == GNUTLS_TLS1_1 ? "1.1" : "1.0") +
                                                ", which is not safe; --tls-min-version 1.2 refuses it");
 }
@@ -280,8 +282,8 @@ void HttpServer::Impl::warn_of_old_tls(MHD_Connection* connection) {
 void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode) {
   auto& impl = *static_cast<Impl*>(self);
   const std::unique_ptr<IncomingRequest> incoming{static_cast<IncomingRequest*>(std::exchange(*state, nullptr))};
-  if (incoming != nullptr && incoming->answer) {
-    impl.suspended.resume_queued_connections();  // The client may have gone before take() was called.
+  if (incoming != nullptr && incoming->get_response) {
+    impl.suspended_connections.resume_queued_connections();  // The client may have gone before take() was called.
     impl.unsent_responses.add(-1);
   }
   impl.limiter.enter_phase(slot_of(connection), ConnectionPhase::idle);
@@ -291,7 +293,7 @@ void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void
 MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, const char* url, const char* method,
                                         const char*, const char* data, std::size_t* size, void** state) {
   auto& impl = *static_cast<Impl*>(self);
-  if (*state != nullptr) return impl.take(connection, *static_cast<IncomingRequest*>(*state), data, *size);
+  if (*state != nullptr) return impl.continue_request(connection, *static_cast<IncomingRequest*>(*state), data, *size);
   *state = std::make_unique<IncomingRequest>(impl.limiter, slot_of(connection), impl.spool_budget).release();
   auto& incoming = *static_cast<IncomingRequest*>(*state);
   HttpRequest& request = incoming.request;
@@ -301,31 +303,32 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
   MHD_get_connection_values(connection, MHD_HEADER_KIND, &add_field, &request.headers);
   const std::string_view length = request.header("Content-Length");
   std::from_chars(length.data(), length.data() + length.size(), incoming.content_length);
-  if (incoming.content_length > impl.options.max_body) return impl.send(connection, incoming, body_too_long_response());
-  impl.limiter.enter_phase(incoming.slot, ConnectionPhase::body);
+  if (incoming.content_length > impl.options.max_body)
+    return impl.queue_response(connection, incoming, body_too_long_response());
+  impl.limiter.enter_phase(incoming.slot, ConnectionPhase::reading_body);
   return MHD_YES;
 }
 
 // Handles every call of on_request() but the first. `size` is that of a part of the body, or 0 at its end. Setting it
 // to 0 tells the library that the part is consumed.
-MHD_Result HttpServer::Impl::take(MHD_Connection* connection, IncomingRequest& incoming, const char* data,
-                                  std::size_t& size) {
-  if (incoming.answer) {
-    suspended.resume_queued_connections();
-    return send(connection, incoming,
-                spool_large_body(incoming, answer_catching_errors(incoming.request, incoming.answer)));
+MHD_Result HttpServer::Impl::continue_request(MHD_Connection* connection, IncomingRequest& incoming, const char* data,
+                                              std::size_t& size) {
+  if (incoming.get_response) {
+    suspended_connections.resume_queued_connections();
+    return queue_response(connection, incoming,
+                          spool_large_body(incoming, answer_catching_errors(incoming.request, incoming.get_response)));
   }
   if (size > 0) {
-    receive(incoming, {data, std::exchange(size, 0)});
+    receive_body_chunk(incoming, {data, std::exchange(size, 0)});
     return MHD_YES;
   }
-  if (incoming.refusal) return send(connection, incoming, *incoming.refusal);
-  if (is_shutting_down) return send(connection, incoming, {503, "the server is shutting down\n"});
-  begin(connection, incoming);
+  if (incoming.refusal) return queue_response(connection, incoming, *incoming.refusal);
+  if (is_shutting_down) return queue_response(connection, incoming, {503, "the server is shutting down\n"});
+  dispatch_request(connection, incoming);
   return MHD_YES;
 }
 
-void HttpServer::Impl::receive(IncomingRequest& incoming, std::string_view part) {
+void HttpServer::Impl::receive_body_chunk(IncomingRequest& incoming, std::string_view part) {
   // Ask once whether the handler needs the body, so that an unneeded one is not buffered. Most bodies arrive whole in
   // the first part, and then there is nothing to save by asking.
   if (incoming.received_bytes == 0 && part.size() != incoming.content_length && options.wants_body)
@@ -346,30 +349,31 @@ void HttpServer::Impl::receive(IncomingRequest& incoming, std::string_view part)
 //
 // `resume` may be called at once and from any thread. It is still safe to set `incoming.answer` afterwards, because the
 // library looks at the connection again only on this thread, after this function has returned.
-void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incoming) {
-  limiter.enter_phase(incoming.slot, ConnectionPhase::handler);
+void HttpServer::Impl::dispatch_request(MHD_Connection* connection, IncomingRequest& incoming) {
+  limiter.enter_phase(incoming.slot, ConnectionPhase::awaiting_handler);
   unsent_responses.add(1);
-  suspended.add(connection);
-  const auto resume = [this, connection] { suspended.resume(connection); };
+  suspended_connections.add(connection);
+  const auto resume = [this, connection] { suspended_connections.resume(connection); };
   const std::size_t length = incoming.spool.size();
   if (options.begin && length <= HttpServerOptions::kShortBody && incoming.spool.is_in_memory()) {
     incoming.request.body = incoming.spool.take();
-    incoming.answer = options.begin(incoming.request, resume);
-    if (incoming.answer) return;
+    incoming.get_response = options.begin(incoming.request, resume);
+    if (incoming.get_response) return;
   }
   // The response is a 503 until the worker replaces it. So resuming without running the job refuses the request.
   const auto response = std::make_shared<HttpResponse>(retry_later("too many requests of this kind are waiting\n"));
-  incoming.answer = [response] { return std::move(*response); };
+  incoming.get_response = [response] { return std::move(*response); };
   const Load load = options.load ? options.load(incoming.request, length) : Load{};
   WorkerPool& lane = worker_pools[load.lane];
-  if (load.bytes > 0 && lane.waiting() > limiter.capacity() / 2) return resume();  // Leave slots for other lanes.
-  lane.run(load.bytes, [this, &incoming, response, resume] {
-    *response = answer_catching_errors(incoming.request, [&] { return handle(incoming); });
+  // Leave slots for other lanes.
+  if (load.bytes > 0 && lane.waiting_job_count() > limiter.capacity() / 2) return resume();
+  lane.submit(load.bytes, [this, &incoming, response, resume] {
+    *response = answer_catching_errors(incoming.request, [&] { return run_handler(incoming); });
     resume();
   });
 }
 
-HttpResponse HttpServer::Impl::handle(IncomingRequest& incoming) {
+HttpResponse HttpServer::Impl::run_handler(IncomingRequest& incoming) {
   if (is_shutdown_grace_over) return {503, "the server is shutting down\n"};
   if (incoming.spool.size() > 0) incoming.request.body = incoming.spool.take();
   HttpResponse response = handler(incoming.request);
@@ -400,7 +404,8 @@ HttpResponse HttpServer::Impl::answer_catching_errors(const HttpRequest& request
   }
 }
 
-MHD_Result HttpServer::Impl::send(MHD_Connection* connection, IncomingRequest& incoming, const HttpResponse& response) {
+MHD_Result HttpServer::Impl::queue_response(MHD_Connection* connection, IncomingRequest& incoming,
+                                            const HttpResponse& response) {
   limiter.enter_phase(incoming.slot, ConnectionPhase::sending_response);
   if (options.answered) options.answered(response.status);
   // The const_cast is safe, as the library only copies the body.

@@ -26,7 +26,7 @@ bool write_whole(int file, std::string_view bytes) {
 
 bool Spool::append(std::string_view bytes) {
   size_ += bytes.size();
-  budget_.all += bytes.size();
+  budget_.used_total_bytes += bytes.size();
   if (write_to_memory_or_file(bytes)) return true;
   clear();
   return false;
@@ -34,26 +34,26 @@ bool Spool::append(std::string_view bytes) {
 
 bool Spool::write_to_memory_or_file(std::string_view bytes) {
   if (size_ > kAlwaysInMemoryBytes) {
-    if (budget_.all > budget_.max_total_bytes) return false;
-    if (file_ < 0 && budget_.in_memory + bytes.size() > budget_.max_memory_bytes) {
-      file_ = detail::open_temporary_file();
-      if (file_ >= 0 && !write_whole(file_, release_memory_buffer())) return false;
+    if (budget_.used_total_bytes > budget_.max_total_bytes) return false;
+    if (fd_ < 0 && budget_.used_memory_bytes + bytes.size() > budget_.max_memory_bytes) {
+      fd_ = detail::open_temporary_file();
+      if (fd_ >= 0 && !write_whole(fd_, release_memory_buffer())) return false;
     }
   }
-  if (file_ >= 0) return write_whole(file_, bytes);
+  if (fd_ >= 0) return write_whole(fd_, bytes);
   memory_ += bytes;
-  budget_.in_memory += bytes.size();
+  budget_.used_memory_bytes += bytes.size();
   return true;
 }
 
 bool Spool::read(std::size_t offset, std::span<char> into) const {
-  if (file_ < 0) return memory_.copy(into.data(), into.size(), offset) == into.size();
-  return ::pread(file_, into.data(), into.size(), static_cast<off_t>(offset)) == std::ssize(into);
+  if (fd_ < 0) return memory_.copy(into.data(), into.size(), offset) == into.size();
+  return ::pread(fd_, into.data(), into.size(), static_cast<off_t>(offset)) == std::ssize(into);
 }
 
 std::string Spool::take() {
   std::string bytes = release_memory_buffer();
-  if (file_ >= 0) {
+  if (fd_ >= 0) {
     bytes.resize(size_);
     if (!read(0, bytes)) throw std::system_error(errno, std::generic_category(), "reading a body's temporary file");
   }
@@ -63,12 +63,12 @@ std::string Spool::take() {
 
 void Spool::clear() {
   release_memory_buffer();
-  budget_.all -= std::exchange(size_, 0);
-  if (file_ >= 0) ::close(std::exchange(file_, -1));
+  budget_.used_total_bytes -= std::exchange(size_, 0);
+  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
 }
 
 std::string Spool::release_memory_buffer() {
-  budget_.in_memory -= memory_.size();
+  budget_.used_memory_bytes -= memory_.size();
   return std::exchange(memory_, {});
 }
 

@@ -13,8 +13,8 @@ namespace waybill::server {
 struct SpoolBudget {
   const std::size_t max_memory_bytes;
   const std::size_t max_total_bytes;
-  std::atomic<std::size_t> in_memory{0};
-  std::atomic<std::size_t> all{0};
+  std::atomic<std::size_t> used_memory_bytes{0};
+  std::atomic<std::size_t> used_total_bytes{0};
 };
 
 /// Holds one body in memory while the limit allows, and then in an unlinked file under $TMPDIR or /tmp, so that nobody
@@ -36,7 +36,7 @@ class Spool {
   [[nodiscard]] std::string take();
   void clear();
   [[nodiscard]] std::size_t size() const noexcept { return size_; }
-  [[nodiscard]] bool is_in_memory() const noexcept { return file_ < 0; }
+  [[nodiscard]] bool is_in_memory() const noexcept { return fd_ < 0; }
 
  private:
   [[nodiscard]] bool write_to_memory_or_file(std::string_view bytes);
@@ -44,7 +44,7 @@ class Spool {
 
   SpoolBudget& budget_;
   std::string memory_;  ///< The buffer is empty once there is a file.
-  int file_{-1};
+  int fd_{-1};
   std::size_t size_{0};
 };
 

@@ -18,8 +18,8 @@ class StorePool {
  public:
   static constexpr std::size_t kMaxOpenConnections = 16;
 
-  using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
-  explicit StorePool(OpenRepository open) : open_store_(std::move(open)) {}
+  using StoreOpener = std::function<std::unique_ptr<IEventRepository>()>;
+  explicit StorePool(StoreOpener open) : open_store_(std::move(open)) {}
 
   /// Calls `work(IEventRepository&)` with a connection. If `work` throws, the connection is closed, since it may be
   /// broken. Throws StorageError `busy` if all connections stay in use for long.
@@ -74,7 +74,7 @@ class StorePool {
     if (idle_.size() < kMaxIdleConnections) idle_.push_back(std::move(store));
   }
 
-  OpenRepository open_store_;
+  StoreOpener open_store_;
   std::mutex mutex_;
   std::condition_variable permit_released_;
   std::size_t connections_in_use_{0};

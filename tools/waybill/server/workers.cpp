@@ -26,13 +26,13 @@ WorkerPool::~WorkerPool() {
   for (std::thread& thread : threads_) thread.join();
 }
 
-void WorkerPool::run(std::size_t bytes, std::function<void()> job) {
+void WorkerPool::submit(std::size_t bytes, std::function<void()> job) {
   const std::lock_guard lock{mutex_};
   waiting_jobs_.push_back({bytes, std::move(job)});
   admit_waiting_jobs();
 }
 
-std::size_t WorkerPool::waiting() {
+std::size_t WorkerPool::waiting_job_count() {
   const std::lock_guard lock{mutex_};
   return waiting_jobs_.size();
 }
@@ -44,12 +44,13 @@ void WorkerPool::admit_waiting_jobs() {
     active_bytes_ += waiting_jobs_.front().bytes;
     admitted_jobs_.push_back(std::move(waiting_jobs_.front()));
     waiting_jobs_.pop_front();
-    if (threads_.size() < active_jobs_ && !is_stopping_) threads_.push_back(detail::start_thread([this] { work(); }));
+    if (threads_.size() < active_jobs_ && !is_stopping_)
+      threads_.push_back(detail::start_thread([this] { worker_loop(); }));
     changed_.notify_one();
   }
 }
 
-void WorkerPool::work() {
+void WorkerPool::worker_loop() {
   std::unique_lock lock{mutex_};
   for (;;) {
     changed_.wait(lock, [this] { return is_stopping_ || !admitted_jobs_.empty(); });

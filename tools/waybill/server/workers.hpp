@@ -24,9 +24,9 @@ class WorkerPool {
   WorkerPool& operator=(const WorkerPool&) = delete;
 
   /// The job must not throw.
-  void run(std::size_t bytes, std::function<void()> job);
+  void submit(std::size_t bytes, std::function<void()> job);
   /// Returns the number of jobs that can't begin yet.
-  [[nodiscard]] std::size_t waiting();
+  [[nodiscard]] std::size_t waiting_job_count();
 
  private:
   struct Job {
@@ -35,7 +35,7 @@ class WorkerPool {
   };
 
   void admit_waiting_jobs();
-  void work();
+  void worker_loop();
 
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -9,7 +9,7 @@
 
 namespace waybill::cli {
 
-server::StoreFile store_file(const Url& store) {
+server::SqliteFileInfo store_file(const Url& store) {
 #ifdef WAYBILL_WITH_SQLITE
   if (store.scheme == "sqlite") {
     // The table says nothing about the file, and its name may be known to a [table] section alone.

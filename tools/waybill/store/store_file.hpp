@@ -7,6 +7,6 @@
 namespace waybill::cli {
 
 /// The result is empty unless it is an SQLite store.
-[[nodiscard]] server::StoreFile store_file(const Url& store);
+[[nodiscard]] server::SqliteFileInfo store_file(const Url& store);
 
 }  // namespace waybill::cli

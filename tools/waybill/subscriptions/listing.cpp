@@ -32,7 +32,7 @@ bool matches_search(const Subscription& one, const std::string& folded) {
 
 }  // namespace
 
-std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const SubscriptionListing& listing) {
+std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const SubscriptionQuery& listing) {
   const std::string folded = detail::folded(listing.search);
   std::vector<std::pair<std::ptrdiff_t, std::size_t>> found;
   for (std::size_t at = 0; at < all.size(); ++at)

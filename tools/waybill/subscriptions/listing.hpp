@@ -9,7 +9,7 @@
 
 namespace waybill::cli {
 
-struct SubscriptionListing {
+struct SubscriptionQuery {
   /// A subscription must have this text in its name, its shown URL or its filter, in upper or lower case.
   std::string search{};
   std::size_t offset{0};
@@ -18,6 +18,6 @@ struct SubscriptionListing {
 
 /// Leaves the page in `all`: those that are down first, then those that fail, have dead deliveries, are paused or
 /// retry, and within each kind in the order that they had. Returns how many match the search.
-std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const SubscriptionListing& listing);
+std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const SubscriptionQuery& listing);
 
 }  // namespace waybill::cli

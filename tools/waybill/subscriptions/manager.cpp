@@ -2,7 +2,7 @@
 //
 // A webhook's secret signs its requests. An argument of the type Secret has three meanings: unset, so that one is
 // generated where it is needed; empty, so that nothing is signed; or the secret to use. Only a generated secret is
-// returned in SaveResult::secret, to be shown once.
+// returned in SaveResult::generated_secret, to be shown once.
 
 #include "subscriptions/manager.hpp"
 
@@ -63,13 +63,13 @@ Subscription subscription_named(IEventRepository& store, const std::string& name
   try {
     return require_subscription(store, name);
   } catch (const ConfigError& error) {
-    throw SubscriptionRefusal(SubscriptionRefusal::Reason::unknown, error.what());
+    throw SubscriptionRefusal(SubscriptionRefusal::Reason::not_found, error.what());
   }
 }
 
 void require_not_from_config_file(const Subscription& subscription) {
   if (subscription.configured)
-    throw SubscriptionRefusal(SubscriptionRefusal::Reason::configured,
+    throw SubscriptionRefusal(SubscriptionRefusal::Reason::from_config_file,
                               subscription.name +
                                   " is defined in the configuration of its relays, and only they know " +
                                   "its destination; from here it can be paused, replayed and removed");
@@ -78,9 +78,9 @@ void require_not_from_config_file(const Subscription& subscription) {
 std::string glob_for_destination(const std::string& to) { return destination_base_url(to).redacted(); }
 
 void SubscriptionManager::require_allowed_destination(const std::string& to) const {
-  check_confined(transports_, to, allowed_);
+  check_confined(transports_, to, allowed_destinations_);
   // Without an allow list, check_confined() has checked only the URL's form and options.
-  if (allowed_ != nullptr) return;
+  if (allowed_destinations_ != nullptr) return;
   // No relay would ever deliver to a destination that not even its own glob allows.
   try {
     const AllowedDestinations own{{destination_base_url(to).to_string()}};
@@ -95,8 +95,8 @@ SubscriptionManager::SaveResult SubscriptionManager::add(const nlohmann::json& f
   Subscription& subscription = saved.subscription;
   require_allowed_destination(subscription.to);
   require_address_valid_for_store(transports_, store_, subscription.to);
-  if (!secret && subscription.is_webhook()) saved.secret = generate_secret();
-  set_webhook_secret(subscription, secret.value_or(saved.secret));
+  if (!secret && subscription.is_webhook()) saved.generated_secret = generate_secret();
+  set_webhook_secret(subscription, secret.value_or(saved.generated_secret));
   if (!Subscriptions{store_}.add(subscription, read_subscription_start(fields, store_.now())))
     throw SubscriptionRefusal(SubscriptionRefusal::Reason::name_taken,
                               "there is a subscription '" + subscription.name + "' already; change or remove it");
@@ -132,7 +132,7 @@ SubscriptionManager::SaveResult SubscriptionManager::change(const std::string& n
     made = !secret && !was_webhook && subscription.is_webhook() ? generate_secret() : "";
     if (secret || was_webhook != subscription.is_webhook()) set_webhook_secret(subscription, secret.value_or(made));
   });
-  saved.secret = made;
+  saved.generated_secret = made;
   return saved;
 }
 
@@ -144,11 +144,12 @@ SubscriptionManager::SaveResult SubscriptionManager::rotate(const std::string& n
     require_not_from_config_file(subscription);
     rotate_webhook_secret(subscription, next, overlap, now);
   });
-  if (!secret) saved.secret = next;
+  if (!secret) saved.generated_secret = next;
   return saved;
 }
 
-SubscriptionManager::SaveResult SubscriptionManager::apply(const std::string& name, const DestinationCommand& command) {
+SubscriptionManager::SaveResult SubscriptionManager::pause_or_resume(const std::string& name,
+                                                                     const DestinationCommand& command) {
   SaveResult saved{subscription_named(store_, name)};
   const CommandedDestination result = command_subscription(store_, name, command);
   saved.subscription.paused = result.paused;

@@ -20,9 +20,9 @@ namespace waybill::cli {
 /// SubscriptionRefusal is thrown for a valid request that does not fit the store's subscriptions.
 class SubscriptionRefusal : public std::runtime_error {
  public:
-  enum class Reason { unknown, name_taken, configured };
+  enum class Reason { not_found, name_taken, from_config_file };
   SubscriptionRefusal(Reason why, const std::string& what) : std::runtime_error(what), reason_(why) {}
-  [[nodiscard]] Reason why() const noexcept { return reason_; }
+  [[nodiscard]] Reason reason() const noexcept { return reason_; }
 
  private:
   Reason reason_;
@@ -43,12 +43,12 @@ class SubscriptionManager {
   struct SaveResult {
     Subscription subscription{};
     bool changed{true};
-    std::string secret{};  ///< The secret is set if one was made, and is never shown again.
+    std::string generated_secret{};  ///< The secret is set if one was made, and is never shown again.
   };
 
   /// `allowed` is nullptr if the relays' --allow-destination is not known. The arguments must outlive the manager.
   SubscriptionManager(IEventRepository& store, const TransportRegistry& transports, const AllowedDestinations* allowed)
-      : store_(store), transports_(transports), allowed_(allowed) {}
+      : store_(store), transports_(transports), allowed_destinations_(allowed) {}
 
   /// See fields.hpp for the fields.
   SaveResult add(const nlohmann::json& fields, const Secret& secret);
@@ -57,7 +57,7 @@ class SubscriptionManager {
   /// unless `overlap` is 0.
   SaveResult rotate(const std::string& name, Duration overlap, const Secret& secret);
   /// Pauses or resumes it.
-  SaveResult apply(const std::string& name, const DestinationCommand& command);
+  SaveResult pause_or_resume(const std::string& name, const DestinationCommand& command);
   SaveResult remove(const std::string& name);
 
  private:
@@ -66,7 +66,7 @@ class SubscriptionManager {
 
   IEventRepository& store_;
   const TransportRegistry& transports_;
-  const AllowedDestinations* allowed_;
+  const AllowedDestinations* allowed_destinations_;
 };
 
 /// Throws SubscriptionRefusal if a relay's configuration file defines the subscription, since it can't be changed here.

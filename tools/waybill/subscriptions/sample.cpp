@@ -41,7 +41,7 @@ Event make_test_event(const Subscription& subscription, const std::string& paylo
   return event;
 }
 
-const char* sample_outcome_name(Outcome::Kind kind) {
+const char* test_outcome_name(Outcome::Kind kind) {
   switch (kind) {
     case Outcome::Kind::delivered:
       return "delivered";
@@ -78,12 +78,12 @@ TestDeliveryResult send_test_event(const Subscription& subscription, const std::
   } catch (const TransportError& error) {
     result.outcome = Outcome::unavailable(without_secrets(error.what()));
   }
-  result.took = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begun);
+  result.elapsed = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begun);
   return result;
 }
 
 std::string test_delivery_summary(const TestDeliveryResult& result) {
-  const std::string verdict = sample_outcome_name(result.outcome.kind) + (" after " + format_duration(result.took));
+  const std::string verdict = test_outcome_name(result.outcome.kind) + (" after " + format_duration(result.elapsed));
   switch (result.outcome.kind) {
     case Outcome::Kind::delivered:
       return verdict;
@@ -100,9 +100,9 @@ std::string test_delivery_summary(const TestDeliveryResult& result) {
 
 nlohmann::ordered_json test_delivery_json(const TestDeliveryResult& result) {
   return {{"event_no", result.event_no},
-          {"outcome", sample_outcome_name(result.outcome.kind)},
+          {"outcome", test_outcome_name(result.outcome.kind)},
           {"reason", result.outcome.kind == Outcome::Kind::delivered ? "" : result.outcome.reason},
-          {"took_ms", std::chrono::duration_cast<std::chrono::milliseconds>(result.took).count()},
+          {"took_ms", std::chrono::duration_cast<std::chrono::milliseconds>(result.elapsed).count()},
           {"exchange", result.http_transcript}};
 }
 

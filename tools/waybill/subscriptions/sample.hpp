@@ -16,7 +16,7 @@ inline constexpr const char* kTestEventPayload = R"({"test":true})";
 struct TestDeliveryResult {
   std::string event_no{};
   Outcome outcome{};
-  Duration took{0};
+  Duration elapsed{0};
   std::vector<std::string> http_transcript{};  ///< HTTP: the request and its answer, without secrets
 };
 

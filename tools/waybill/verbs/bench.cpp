@@ -16,11 +16,11 @@ namespace waybill::cli {
 namespace {
 
 /// Returns the end of the help, with the list of measures taken from the benchmarks' own table.
-std::string footer() {
+std::string help_footer() {
   std::string text =
       "Measures on a fresh file, database or schema beside the store, never on the store. Performance goals are "
       "printed;\nmissing a goal does not fail the command.\nMeasures:\n";
-  for (const bench::BenchmarkInfo& measure : bench::measures()) {
+  for (const bench::BenchmarkInfo& measure : bench::benchmarks()) {
     std::string name{measure.name};
     name.resize(std::max<std::size_t>(name.size(), 19), ' ');
     text += "  " + name + "  " + std::string{measure.help} + "\n";
@@ -64,7 +64,7 @@ Action define_bench(CLI::App& app, Session& session) {
                "use smaller counts, to finish in under a minute; the results are less reliable");
   add_count(app, "--rounds", arguments->rounds, "how often each measure runs; 0 means 7 times, or 3 with --quick",
             {0, 99});
-  app.footer(footer());
+  app.footer(help_footer());
   return [arguments, &session] {
     arguments->bench.rounds = static_cast<unsigned>(arguments->rounds);
     return run(arguments->bench, session);

@@ -37,12 +37,12 @@ Examples:
 
 struct CheckArguments {
   CheckOptions options;
-  std::string relay;
+  std::string relay_address;
 };
 
-CheckReport report_of(const CheckArguments& arguments, const Session& session) {
+CheckReport get_check_report(const CheckArguments& arguments, const Session& session) {
 #ifdef WAYBILL_WITH_SERVE
-  if (!arguments.relay.empty()) return ask_relay_to_check(arguments.relay, arguments.options);
+  if (!arguments.relay_address.empty()) return ask_relay_to_check(arguments.relay_address, arguments.options);
 #endif
   const auto store = session.open(OpenMode::read_only);
   if (store->store_traits().is_in_memory)
@@ -63,16 +63,16 @@ Action define_check(CLI::App& app, Session& session) {
       add_count(app, std::string{"--"} + name, value, help);
   });
 #ifdef WAYBILL_WITH_SERVE
-  ignore_global_settings(*app.add_option("--at", arguments->relay,
+  ignore_global_settings(*app.add_option("--at", arguments->relay_address,
                                          "ask the relay whose --listen is this address, instead of opening a store")
                               ->type_name("ADDRESS"));
 #endif
   app.footer(kCheckExamples);
   return [arguments, &session] {
     arguments->options.json = session.common.json;
-    const CheckReport report = report_of(*arguments, session);
+    const CheckReport report = get_check_report(*arguments, session);
     session.common.json ? print_json_line(report.line) : print_line(report.line);
-    return report.status;
+    return report.exit_status;
   };
 }
 

@@ -48,13 +48,13 @@ struct ConsumeArguments {
   bool remove{false};
   bool shows_position{false};
   bool adopts_log{false};
-  std::string seek{};
+  std::string seek_position{};
   std::string source_to_forget{};
 
   [[nodiscard]] std::span<const std::string> urls() const { return {&source.url, source.url.empty() ? 0U : 1U}; }
   /// Returns how many flags were given that work on a log's position instead of reading the log.
   [[nodiscard]] int position_flag_count() const {
-    return int{remove} + int{shows_position} + int{adopts_log} + int{!seek.empty()};
+    return int{remove} + int{shows_position} + int{adopts_log} + int{!seek_position.empty()};
   }
 };
 
@@ -86,8 +86,9 @@ bool forget_log_position(IEventRepository& store, const std::string& source) {
 int remove_log_sources(const ConsumeArguments& arguments, const Session& session) {
   for (const Session& store : store_sessions(session))
     for (const ResolvedSource& source : sources_of(arguments, store)) {
-      if (!source.log) throw ConfigError("--remove is for the log of a database; " + source.name + " is a broker");
-      std::vector<std::string> removed = source.log->remove();
+      if (!source.change_log)
+        throw ConfigError("--remove is for the log of a database; " + source.name + " is a broker");
+      std::vector<std::string> removed = source.change_log->remove();
       if (!store.common.store.empty()) {
         const std::unique_ptr<IEventRepository> opened = store.open(OpenMode::read_write);
         if (forget_log_position(*opened, source.name)) removed.emplace_back("the position in the store");
@@ -108,7 +109,7 @@ int run_forget_source(const std::string& name, const Session& session) {
 }
 
 void print_position(const ResolvedSource& source, const Session& store, IEventRepository& opened) {
-  auto facts = source.log->describe(read_source_place(opened, log_place_name(source.name)).checkpoint);
+  auto facts = source.change_log->describe(read_source_place(opened, log_place_name(source.name)).checkpoint);
   facts.emplace(facts.begin(), "source", source.name);
   nlohmann::ordered_json object;
   Table table{{{"SOURCE", 0}, {source.name, 0}}};
@@ -128,18 +129,20 @@ int change_and_show_positions(const ConsumeArguments& arguments, const Session& 
     const OpenMode mode = arguments.shows_position ? OpenMode::read_only : OpenMode::read_write;
     const std::vector<ResolvedSource> sources = sources_of(arguments, store);
     for (const ResolvedSource& source : sources) {
-      if (!source.log)
+      if (!source.change_log)
         throw ConfigError("only the log of a database has such a position; " + source.name + " is a broker");
-      if (!arguments.seek.empty() && sources.size() > 1) throw ConfigError("--seek is for one source; give its URL");
+      if (!arguments.seek_position.empty() && sources.size() > 1)
+        throw ConfigError("--seek is for one source; give its URL");
       const SourceContext context{store.connector(mode), store.log()};
-      if (arguments.adopts_log) adopt_log(*source.log, context);
+      if (arguments.adopts_log) adopt_log(*source.change_log, context);
       // --seek takes a time or a place in the log. Digits alone would pass as a time, but are more likely a mistyped
       // place, so they are left to the log's own parser.
-      const bool is_time =
-          arguments.seek.find_first_not_of("0123456789") != std::string::npos && check_time(arguments.seek).empty();
-      if (!arguments.seek.empty())
-        seek_log(*source.log, context,
-                 is_time ? format_time(resolve_time(arguments.seek, SystemClock{}.now())) : arguments.seek);
+      const bool is_time = arguments.seek_position.find_first_not_of("0123456789") != std::string::npos &&
+                           check_time(arguments.seek_position).empty();
+      if (!arguments.seek_position.empty())
+        seek_log(*source.change_log, context,
+                 is_time ? format_time(resolve_time(arguments.seek_position, SystemClock{}.now()))
+                         : arguments.seek_position);
       print_position(source, store, *store.open(mode));
     }
   }
@@ -151,7 +154,7 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
   std::atomic<bool> stopped{false};
   const StopOnSignals signals{[&](int) { stopped = true; }};
   const std::unique_ptr<Observer> observer = session.observer();
-  const auto exporting = observer->start({});
+  const auto exporting = observer->start_exporting({});
   const auto trace = [&](std::unique_ptr<IEventRepository> store) { return observer->trace_store(std::move(store)); };
   int status = kDone;
   for (const Session& store : store_sessions(session))
@@ -176,11 +179,11 @@ int consume(ConsumeArguments& arguments, Session& session) {
   for (const Session& store : store_sessions(session))
     for (const ResolvedSource& source : sources_of(arguments, store)) {
       warn_about_risky_url(store.log(), source.options.url);
-      if (kWithChangeLog && source.log && reads && is_memory_store(store.common.store))
+      if (kWithChangeLog && source.change_log && reads && is_memory_store(store.common.store))
         throw ConfigError("nobody would deliver from memory:; run `waybill relay --from URL --store memory: --to …`");
     }
-  if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");
-  if (arguments.position_flag_count() + int{arguments.reread || arguments.relay.check} > 1)
+  if (arguments.reread && arguments.relay.check_only) throw ConfigError("--check and --reread can't be used together");
+  if (arguments.position_flag_count() + int{arguments.reread || arguments.relay.check_only} > 1)
     throw ConfigError("--remove, --position, --adopt and --seek can't be used with each other, --check or --reread");
   if (kWithChangeLog && arguments.remove) return remove_log_sources(arguments, session);
   if (kWithChangeLog && !reads) return change_and_show_positions(arguments, session);
@@ -225,13 +228,13 @@ Action define_consume(CLI::App& app, Session& session) {
     ignore_global_settings(*app.add_flag("--adopt", options->adopts_log,
                                          "only permit this store to read a database's log that was last read into "
                                          "another store, or from another server"));
-    ignore_global_settings(*app.add_option("--seek", options->seek,
+    ignore_global_settings(*app.add_option("--seek", options->seek_position,
                                            "only set where the log is read next: GTIDs, FILE:OFFSET, an LSN, a time, "
                                            "end (new commits only) or table (first read the table's unfinished rows)")
                                 ->type_name("PLACE"));
   }
   ignore_global_settings(*app.add_option("--listen", options->relay.listen, kListenHelp)->type_name("ADDRESS"));
-  ignore_global_settings(*app.add_flag("--check", options->relay.check,
+  ignore_global_settings(*app.add_flag("--check", options->relay.check_only,
                                        "connect to the store and validate the sources' URLs, then exit; contacts no "
                                        "broker, takes no message, and changes no data"));
   session.add_otlp_option(app);

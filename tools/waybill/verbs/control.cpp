@@ -53,18 +53,18 @@ Examples:
   waybill who --store sqlite:events.db
   waybill who --store sqlite:events.db --json | jq '.relays[].version')";
 
-struct CommandOptions {
+struct DestinationVerbOptions {
   DestinationCommand command;
   std::vector<std::string> to;
 };
 
-std::string command_outcome(DestinationCommand::Kind kind, const CommandedDestination& one) {
+std::string command_outcome_text(DestinationCommand::Kind kind, const CommandedDestination& one) {
   if (one.paused) return one.changed ? "is paused" : "stays " + pause_text(*one.paused);
   if (kind == DestinationCommand::Kind::resume) return one.changed ? "is resumed" : "was not paused";
   return one.down ? "is tried now by the relays that run" : "is not known to be down";
 }
 
-int run_command(CommandOptions options, const Session& session) {
+int run_destination_verb(DestinationVerbOptions options, const Session& session) {
   const auto store = session.open(OpenMode::read_write);
   DestinationCommand& command = options.command;
   command.by = operator_name();
@@ -73,9 +73,9 @@ int run_command(CommandOptions options, const Session& session) {
   int status = kDone;
   std::string text;
   for (const CommandedDestination& one : result.destinations) {
-    text +=
-        safe_text((one.pattern.empty() ? "subscription " : "") + one.name + " " + command_outcome(command.kind, one)) +
-        "\n";
+    text += safe_text((one.pattern.empty() ? "subscription " : "") + one.name + " " +
+                      command_outcome_text(command.kind, one)) +
+            "\n";
     if (command.kind == DestinationCommand::Kind::try_now && !command.all_routes && !one.changed) status = kFailed;
   }
   if (!result.left_out.empty()) {
@@ -87,8 +87,8 @@ int run_command(CommandOptions options, const Session& session) {
   return status;
 }
 
-Action define_command(CLI::App& app, Session& session, DestinationCommand::Kind kind, const char* examples) {
-  const auto options = std::make_shared<CommandOptions>(CommandOptions{{kind}, {}});
+Action define_destination_verb(CLI::App& app, Session& session, DestinationCommand::Kind kind, const char* examples) {
+  const auto options = std::make_shared<DestinationVerbOptions>(DestinationVerbOptions{{kind}, {}});
   add_operands(app, "ROUTE", options->command.names,
                "a route as `stats` shows it, or its pattern or URL; or the name of a subscription");
   app.add_flag("--all", options->command.all_routes, "every route, but no subscription");
@@ -99,7 +99,7 @@ Action define_command(CLI::App& app, Session& session, DestinationCommand::Kind 
            "a route, written as for `relay --to`; needed only if no relay has run with that route yet")
       ->type_name("[PATTERN=]URL");
   app.footer(examples);
-  return [options, &session] { return run_command(*options, session); };
+  return [options, &session] { return run_destination_verb(*options, session); };
 }
 
 std::string source_state(const ListedSource& source) {
@@ -150,15 +150,15 @@ std::string operator_name() {
 }
 
 Action define_pause(CLI::App& app, Session& session) {
-  return define_command(app, session, DestinationCommand::Kind::pause, kPauseExamples);
+  return define_destination_verb(app, session, DestinationCommand::Kind::pause, kPauseExamples);
 }
 
 Action define_resume(CLI::App& app, Session& session) {
-  return define_command(app, session, DestinationCommand::Kind::resume, kResumeExamples);
+  return define_destination_verb(app, session, DestinationCommand::Kind::resume, kResumeExamples);
 }
 
 Action define_try(CLI::App& app, Session& session) {
-  return define_command(app, session, DestinationCommand::Kind::try_now, kTryExamples);
+  return define_destination_verb(app, session, DestinationCommand::Kind::try_now, kTryExamples);
 }
 
 Action define_who(CLI::App& app, Session& session) {

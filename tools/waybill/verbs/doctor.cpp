@@ -56,7 +56,7 @@ Finding backlog_finding(const StoreCounts& counts) {
   return {Level::warning, "backlog", seen, "start a relay, or see what holds it: waybill list --status failed"};
 }
 
-Finding progress_finding(IEventRepository& store) {
+Finding stuck_in_progress_finding(IEventRepository& store) {
   EventFilter filter;
   filter.statuses = {Status::in_progress};
   std::size_t stuck = 0;
@@ -85,7 +85,7 @@ Finding failed_check_finding(const char* name, const StorageError& error, const 
   return {Level::error, name, error.what(), init_command_for(error, session)};
 }
 
-Finding verdict_finding(IEventRepository& store, const Session& session) {
+Finding health_verdict_finding(IEventRepository& store, const Session& session) {
   const HealthVerdict verdict = judge_health(store, expected_sources(session));
   if (verdict.delivery == HealthLevel::ok) return {Level::ok, "verdict", "`waybill check` says OK", {}};
   return {verdict.delivery == HealthLevel::warning ? Level::warning : Level::error, "verdict", verdict.summary(),
@@ -145,27 +145,27 @@ class FindingCollector {
       : session_(session) {
     using enum Problem::Kind;
     const bool strict = arguments.strict;
-    run_catching({"store"}, true, [&] {
+    run_check_catching_errors({"store"}, true, [&] {
       for (Finding& finding : store.diagnose()) add(std::move(finding), true);
     });
-    run_catching({"preset"}, true, [&] {
+    run_check_catching_errors({"preset"}, true, [&] {
       for (Finding& finding : rule_findings(store)) add(with_preset_advice(std::move(finding), store, session), strict);
     });
     StoreCounts counts;
-    run_catching({"backlog", "dead"}, true, [&] {
+    run_check_catching_errors({"backlog", "dead"}, true, [&] {
       counts = count_store(store);
       add(backlog_finding(counts), true);
       backlog_level_ = findings.back().level;
       add_problems(dead_problems(counts), "dead", {dead}, "no dead events", true);
     });
-    run_catching({"in-progress"}, true, [&] { add(progress_finding(store), true); });
-    run_catching({"clock-step"}, true, [&] { add(clock_step_finding(store), true); });
-    run_catching({"security"}, strict, [&] {
+    run_check_catching_errors({"in-progress"}, true, [&] { add(stuck_in_progress_finding(store), true); });
+    run_check_catching_errors({"clock-step"}, true, [&] { add(clock_step_finding(store), true); });
+    run_check_catching_errors({"security"}, strict, [&] {
       for (Finding& finding : find_security_weaknesses(session.common, store)) add(std::move(finding), strict);
     });
     StoreHealth health;
     std::exception_ptr unread;  // The error of read_health(), on which the later checks depend.
-    run_catching({"routes"}, true, [&] {
+    run_check_catching_errors({"routes"}, true, [&] {
       try {
         health = read_health(store, counts);
       } catch (const StorageError&) {
@@ -175,7 +175,7 @@ class FindingCollector {
       add_problems(health.problems, "routes", {no_route},
                    health.routes.empty() ? "no relay has run yet" : "every unfinished event has one", true);
     });
-    run_catching({"destination"}, strict, [&] {
+    run_check_catching_errors({"destination"}, strict, [&] {
       if (unread) std::rethrow_exception(unread);
       add_problems(health.problems, "destination", {down, failing, suspect, paused}, "none is noted as down or paused",
                    strict);
@@ -186,12 +186,12 @@ class FindingCollector {
       add_problems(health.problems, "retention", {retention}, "", true);
     });
     if constexpr (kWithBrokerChecks)
-      run_catching({"durability"}, strict, [&] {
+      run_check_catching_errors({"durability"}, strict, [&] {
         if (unread) return;
         for (Finding& finding : broker_findings(store, session, arguments.to)) add(std::move(finding), strict);
       });
     // A store in memory belongs to one process, so this one's says nothing about delivery.
-    if (strict && !store.store_traits().is_in_memory) add(verdict_finding(store, session), true);
+    if (strict && !store.store_traits().is_in_memory) add(health_verdict_finding(store, session), true);
   }
 
   std::vector<Finding> findings;
@@ -204,7 +204,8 @@ class FindingCollector {
   }
 
   /// Runs a check. If the store fails, it adds an error under each of the check's `names`, and the other checks go on.
-  void run_catching(std::initializer_list<const char*> names, bool counts, const std::function<void()>& run_check) {
+  void run_check_catching_errors(std::initializer_list<const char*> names, bool counts,
+                                 const std::function<void()>& run_check) {
     try {
       run_check();
     } catch (const StorageError& error) {
@@ -246,8 +247,8 @@ std::vector<Finding> change_log_findings(Session session, const std::vector<std:
   const std::vector<ResolvedSource> sources = resolve_sources(session, urls);
   std::vector<Finding> findings;
   for (const ResolvedSource& source : sources) {
-    if (!source.log) throw ConfigError("--from takes the URL of a database; " + source.name + " is a broker");
-    for (Finding& finding : source.log->diagnose()) {
+    if (!source.change_log) throw ConfigError("--from takes the URL of a database; " + source.name + " is a broker");
+    for (Finding& finding : source.change_log->diagnose()) {
       if (sources.size() > 1) finding.detail.insert(0, source.name + ": ");
       findings.push_back(std::move(finding));
     }

@@ -34,9 +34,9 @@ constexpr std::size_t kMaxBytesPerPage = 4U << 20;
 struct ListOptions {
   FilterOptions filter;
   std::size_t limit{100};
-  std::string after;
+  std::string after_id;
   std::optional<std::string> group_by{};
-  bool newest{false};
+  bool newest_first{false};
   bool no_payload{false};
 };
 
@@ -55,7 +55,7 @@ std::string status_cell(const FoundEvents& found, const Event& event) {
 
 int list_events(const ListOptions& options, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
-  Search search = options.filter.search(*store);
+  Search search = options.filter.to_search(*store);
   search.with_deliveries = true;
   Table table{{{"ID", 0, true},
                {"EVENT NO", 0},
@@ -66,8 +66,8 @@ int list_events(const ListOptions& options, const Session& session) {
                {"DESTINATION", 30},
                {"CREATED", 0},
                {"REASON", 50}}};
-  Page page{0, options.newest, {}, session.common.json && !options.no_payload, kMaxBytesPerPage};
-  if (!options.after.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options.after));
+  Page page{0, options.newest_first, {}, session.common.json && !options.no_payload, kMaxBytesPerPage};
+  if (!options.after_id.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options.after_id));
   const std::size_t limit = options.limit == 0 ? SIZE_MAX : options.limit;
   std::size_t shown = 0;
   do {
@@ -107,7 +107,7 @@ std::string group_cell(const GroupValues& values) {
 int list_groups(const ListOptions& options, GroupBy by, const Session& session) {
   const auto store = session.open(OpenMode::read_only);
   const FailureGroups found =
-      group_failures(*store, options.filter.search(*store), by, options.limit == 0 ? SIZE_MAX : options.limit);
+      group_failures(*store, options.filter.to_search(*store), by, options.limit == 0 ? SIZE_MAX : options.limit);
   Table table{{{"GROUP", 0},
                {"EVENTS", 0, true},
                {"STATUS", 0},
@@ -118,7 +118,7 @@ int list_groups(const ListOptions& options, GroupBy by, const Session& session) 
                {"REASON", 120}}};
   for (const FailureGroup& group : found.groups) {
     if (session.common.json)
-      print_json_line(json_text(group_json(group)));
+      print_json_line(json_text(failure_group_json(group)));
     else
       table.add({group.id, std::to_string(group.count), group.dead ? "dead" : "failed", format_short(group.first),
                  format_short(group.last), group_cell(group.types), group_cell(group.destinations),
@@ -142,11 +142,11 @@ Action define_list(CLI::App& app, Session& session) {
   const auto options = std::make_shared<ListOptions>();
   add_filter_options(app, options->filter);
   add_count(app, "--limit", options->limit, "list at most N events; 0: all events");
-  app.add_option("--after", options->after,
+  app.add_option("--after", options->after_id,
                  "continue after the event with this id, from the first column of the previous output")
       ->type_name("ID")
       ->check(check_id);
-  app.add_flag("--newest", options->newest, "newest first");
+  app.add_flag("--newest", options->newest_first, "newest first");
   app.add_flag("--no-payload", options->no_payload, "with --json: leave event_payload out");
   app.add_option_function<std::string>(
          "--group-by", [options](const std::string& text) { options->group_by = text; },

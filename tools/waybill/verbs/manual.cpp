@@ -59,7 +59,7 @@ void write_text(std::ostream& out, const std::string& text) {
 
 void write_options(std::ostream& out, const std::vector<OptionHelp>& options) {
   for (const OptionHelp& option : options)
-    out << ".TP\n.B " << troff_escaped(option.usage) << "\n" << troff_escaped(option.text) << "\n";
+    out << ".TP\n.B " << troff_escaped(option.usage) << "\n" << troff_escaped(option.description) << "\n";
 }
 
 void write_man_page(std::ostream& out, const std::vector<VerbApp>& verbs) {
@@ -87,7 +87,8 @@ void write_json_manual(std::ostream& out, const std::vector<VerbApp>& verbs) {
     nlohmann::ordered_json verb =
         json_object({{"verb", one.verb->name}, {"group", one.verb->group}, {"help", one.verb->summary}});
     for (const bool common : {false, true})
-      for (const OptionHelp& option : describe_options(*one.app, common)) verb["options"][option.usage] = option.text;
+      for (const OptionHelp& option : describe_options(*one.app, common))
+        verb["options"][option.usage] = option.description;
     out << json_text(verb) << "\n";
   }
 }

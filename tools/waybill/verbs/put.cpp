@@ -61,10 +61,10 @@ struct PutOptions {
   std::string file{"-"};
   std::string format{"auto"};
   std::string encoding;
-  std::string backslash{"auto"};
+  std::string backslash_mode{"auto"};
   bool decode_payload{false};
   bool stop_on_error{false};
-  std::size_t batch{100};
+  std::size_t batch_size{100};
 };
 
 struct PutCounts {
@@ -77,7 +77,7 @@ struct PutCounts {
 /// Says where an event is in the input.
 struct InputLocation {
   input::Place place;
-  std::uint64_t number{0};  ///< from 1
+  std::uint64_t ordinal{0};  ///< from 1
 };
 
 /// Finds out when skipping a bad line breaks the order of an aggregate's events, so that `put` can warn. An event that
@@ -94,7 +94,7 @@ class OrderingGapTracker {
       return;
     }
     Gap& gap = gaps_.try_emplace({missing.aggregate_type, missing.aggregate_id}, Gap{entry}).first->second;
-    if (entry.number < gap.entry.number) gap.entry = entry;  // a conflict shows only when its batch is written
+    if (entry.ordinal < gap.location.ordinal) gap.location = entry;  // a conflict shows only when its batch is written
   }
 
   /// Returns the words of a warning if this stored event is the first to come after a gap, and otherwise nullopt.
@@ -103,10 +103,10 @@ class OrderingGapTracker {
     const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
     if (found != gaps_.end() && found->second.is_first_overtaken_by(entry))
       return "overtakes the event of " + stored.aggregate_type + "/" + stored.aggregate_id + " that was not stored (" +
-             to_string(found->second.entry.place) + ")";
+             to_string(found->second.location.place) + ")";
     if (gap_of_unknown_aggregate_ && gap_of_unknown_aggregate_->is_first_overtaken_by(entry))
-      return "and later ones may overtake what was not stored (" + to_string(gap_of_unknown_aggregate_->entry.place) +
-             ")";
+      return "and later ones may overtake what was not stored (" +
+             to_string(gap_of_unknown_aggregate_->location.place) + ")";
     return std::nullopt;
   }
 
@@ -116,11 +116,11 @@ class OrderingGapTracker {
   static constexpr std::size_t kMaxAggregateBytes = 512;
 
   struct Gap {
-    InputLocation entry;
+    InputLocation location;
     bool is_reported{false};
 
     bool is_first_overtaken_by(const InputLocation& stored) {
-      return stored.number > entry.number && !std::exchange(is_reported, true);
+      return stored.ordinal > location.ordinal && !std::exchange(is_reported, true);
     }
   };
 
@@ -163,7 +163,7 @@ class PutJob {
   std::unique_ptr<input::EventReader> reader_;
   std::uint64_t entries_read_{0};
   waybill::detail::CheckedBatch batch_;
-  std::vector<InputLocation> entries_;            ///< where each event of the batch came from
+  std::vector<InputLocation> batch_locations_;    ///< where each event of the batch came from
   std::set<std::string> event_numbers_in_batch_;  ///< It is used only with --stop-on-error.
   OrderingGapTracker gaps_;
   std::optional<input::Place> stopped_at_;  ///< where the run has ended early
@@ -179,7 +179,7 @@ input::ReadOptions PutJob::read_options() const {
   if (options_.format == "events") options.format = input::Format::events;
   if (options_.format == "cloudevents") options.format = input::Format::cloudevents;
   options.encoding = options_.encoding;
-  options.backslash = input::backslash_named(options_.backslash);
+  options.backslash = input::backslash_named(options_.backslash_mode);
   options.decode_payload = options_.decode_payload;
   options.keeps_proof = true;
   // \uXXXX takes six bytes for one: a line may be that much longer than what it says.
@@ -220,8 +220,8 @@ void PutJob::process_input_item(input::Item& item) {
   }
   batch_bytes_ += item.bytes;
   batch_.add(std::move(item.checked).value());
-  entries_.push_back(entry);
-  const bool is_full = entries_.size() >= options_.batch || batch_bytes_ >= kMaxBatchBytes;
+  batch_locations_.push_back(entry);
+  const bool is_full = batch_locations_.size() >= options_.batch_size || batch_bytes_ >= kMaxBatchBytes;
   if (is_full || (options_.stop_on_error && may_conflict(batch_.events().back()))) flush();
 }
 
@@ -253,7 +253,7 @@ void PutJob::read_all() {
 
 void PutJob::record_append_result(std::size_t index, const AppendResult& result) {
   const NewEvent& event = batch_.events()[index];
-  const InputLocation& entry = entries_[index];
+  const InputLocation& entry = batch_locations_[index];
   switch (result.status) {
     case AppendStatus::inserted:
       ++counts_.inserted;
@@ -288,7 +288,7 @@ void PutJob::flush() {
     append_one_by_one();  // The store has a limit that it does not declare, and the good lines must get in.
   }
   batch_.clear();
-  entries_.clear();
+  batch_locations_.clear();
   event_numbers_in_batch_.clear();
   batch_bytes_ = 0;
 }
@@ -300,9 +300,10 @@ void PutJob::append_one_by_one() {
       record_append_result(index, results.front());
     } catch (const InvalidEvent& error) {
       ++counts_.refused;
-      report_rejected_event(batch_.events()[index], entries_[index], error.what());
+      report_rejected_event(batch_.events()[index], batch_locations_[index], error.what());
     } catch (const StorageError&) {
-      entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
+      batch_locations_.erase(batch_locations_.begin(),
+                             batch_locations_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
       throw;
     }
   }
@@ -340,13 +341,13 @@ void PutJob::print_json() const {
                           {"resume_line", stopped_at_ ? stopped_at_->line : 0, stopped_at_.has_value()}}));
 }
 
-/// Says where to resume after the store has failed. `entries_` has the events that are not known to be written, and all
-/// before them are.
+/// Says where to resume after the store has failed. `batch_locations_` has the events that are not known to be written,
+/// and all before them are.
 int PutJob::report_store_failure(const StorageError& error) {
   clear_progress();
-  stopped_at_ = entries_.front().place;
+  stopped_at_ = batch_locations_.front().place;
   print_json();
-  const std::string line = std::to_string(entries_.front().place.line);
+  const std::string line = std::to_string(batch_locations_.front().place.line);
   const std::string advice = reader_->is_lines()
                                  ? "go on from line " + line + ", as with: tail -n +" + line + " FILE | waybill put ..."
                                  : "put the same input again: what is stored counts as duplicate";
@@ -361,7 +362,7 @@ int PutJob::run() {
   try {
     read_all();
   } catch (const StorageError& error) {
-    if (entries_.empty()) throw;
+    if (batch_locations_.empty()) throw;
     return report_store_failure(error);
   } catch (const input::FormError& error) {
     clear_progress();
@@ -396,18 +397,18 @@ Action define_put(CLI::App& app, Session& session) {
       ->check([](const std::string& name) -> std::string {
         return input::is_encoding(name) ? "" : "this encoding is not known; iconv -l lists the names";
       });
-  add_choice(app, "--backslash", options->backslash, "MEANING", "auto|escape|text",
+  add_choice(app, "--backslash", options->backslash_mode, "MEANING", "auto|escape|text",
              "what a backslash is in TSV: auto, escape (as mysql and jq write it) or text (an ordinary character)");
   app.add_flag("--decode-payload", options->decode_payload,
                "a payload that is a string with JSON in it becomes that JSON");
   app.add_flag("--stop-on-error", options->stop_on_error,
                "stop at the first line that is invalid, or whose event number is stored with other content");
-  add_count(app, "--batch", options->batch, "events in one transaction", {1, 10000});
+  add_count(app, "--batch", options->batch_size, "events in one transaction", {1, 10000});
   session.add_otlp_option(app);
   app.footer(kPutExamples);
   return [options, &session] {
     const std::unique_ptr<Observer> observer = session.observer();
-    const auto exporting = observer->start({});
+    const auto exporting = observer->start_exporting({});
     return PutJob{*options, session, *observer}.run();
   };
 }

@@ -43,7 +43,7 @@ struct ReconcileOptions {
   ReconcileRequest request;
   std::string receiver_url;
   std::string consumer;
-  std::string kept_for;
+  std::string receiver_retention;
   std::size_t limit{100};
 };
 
@@ -98,9 +98,9 @@ void print_reconciliation(const Reconciliation& result, const ReconcileOptions& 
 int run_reconcile(const ReconcileOptions& options, const Session& session) {
   ReconcileRequest request = options.request;
   const auto store = session.open(request.send_again ? OpenMode::read_write : OpenMode::read_only);
-  request.search = options.filter.search(*store);
+  request.search = options.filter.to_search(*store);
   request.routes = session.common.routes;
-  if (!options.kept_for.empty()) request.kept_for = parse_receiver_retention(options.kept_for);
+  if (!options.receiver_retention.empty()) request.kept_for = parse_receiver_retention(options.receiver_retention);
   Table table{{{"MISSING", 0}, {"TYPE", 30}, {"SENT", 0}}};
   std::size_t shown = 0;
   request.on_missing = [&](const MissingEvent& event) {
@@ -129,7 +129,7 @@ Action define_reconcile(CLI::App& app, Session& session) {
       ->type_name("URL");
   app.add_option("--consumer", options->consumer, "the consumer's name in the inbox")->type_name("NAME");
   add_duration(app, "--grace", request.grace, "an event that was delivered less long ago is too recent to miss");
-  app.add_option("--kept-for", options->kept_for,
+  app.add_option("--kept-for", options->receiver_retention,
                  "the other side deletes nothing younger than this, such as 30d or forever; by default it is trusted "
                  "only back to its oldest record")
       ->type_name("DURATION")

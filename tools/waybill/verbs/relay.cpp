@@ -89,7 +89,7 @@ struct WorkArguments {
 struct SourceArguments {
   std::vector<std::string> urls;
   bool uses_config_sources{false};
-  const CLI::Option* flag{nullptr};  ///< The flag that sets `uses_config_sources`.
+  const CLI::Option* config_sources_flag{nullptr};  ///< The flag that sets `uses_config_sources`.
 };
 
 bool has_sources(const CommonOptions& common) {
@@ -122,7 +122,9 @@ void filter_config_sources(const SourceArguments& given, Session& session) {
   // The rule decides only if the flag is absent, so an explicit --sources=false overrides it. `store` is nullptr for
   // sources outside of any [[store]] when there are such sections.
   const auto choose = [&](std::vector<ConfiguredSource>& sources, const Session* store) {
-    if (sources.empty() || (given.flag->count() == 0 && store != nullptr && has_sources_rule_enabled(*store))) return;
+    if (sources.empty() ||
+        (given.config_sources_flag->count() == 0 && store != nullptr && has_sources_rule_enabled(*store)))
+      return;
     sources.clear();
     leaves_any = true;
   };
@@ -166,7 +168,7 @@ std::string exec_url(const WorkArguments& arguments) {
 }
 
 /// Returns the store's URL with the default table of jobs, unless the URL or a [table] section (`has_table`) names one.
-std::string with_message_table(Url url, bool has_table) {
+std::string with_default_job_table(Url url, bool has_table) {
   if (url.option("table") == nullptr && url.option("layout") == nullptr && !has_table)
     url.query.emplace_back("table", "biz_message_event");
   return url.to_string();
@@ -178,9 +180,9 @@ void switch_to_job_table(Session& session) {
   CommonOptions& common = session.common;
   common.has_own_routes = false;
   common.subscriptions.clear();
-  if (common.listed.empty()) common.store = with_message_table(session.store_url(), common.table.has_value());
+  if (common.listed.empty()) common.store = with_default_job_table(session.store_url(), common.table.has_value());
   for (ListedStore& store : common.listed) {
-    store.url = with_message_table(Url::parse(store.url), store.table || common.table);
+    store.url = with_default_job_table(Url::parse(store.url), store.table || common.table);
     store.routes.clear();
   }
 }
@@ -201,7 +203,7 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
              "deliver the store's subscriptions whose URL matches this pattern, such as 'https://*'; without the flag, "
              "this relay delivers none of them")
         ->type_name("GLOB");
-  app.add_flag("--check", arguments.check,
+  app.add_flag("--check", arguments.check_only,
                "test the store, the ports to listen on, the URLs and the password, key and template files that they "
                "name, then exit; contacts no destination or broker, and changes no data");
   app.add_flag("--create-tables", arguments.create_tables, kCreateTablesHelp);
@@ -253,7 +255,7 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
                "how long deliveries under way may take once the relay is told to stop", {Duration{0}, kHour});
   add_maintenance_options(app, arguments.service.maintenance);
   app.add_option("--listen", arguments.listen, kListenHelp)->type_name("ADDRESS");
-  app.add_option("--listen-tokens", arguments.listen_tokens,
+  app.add_option("--listen-tokens", arguments.listen_tokens_file,
                  "tokens for the dashboard of --listen, as for `serve --tokens`; needed for access from other machines")
       ->type_name("FILE");
   app.add_option("--owner", arguments.service.owner,
@@ -265,7 +267,7 @@ void add_timing_options(CLI::App& app, RelayArguments& arguments) {
 
 Action define_relay(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<RelayArguments>();
-  add_list(app, "--to", arguments->to, "where events go; repeat for more routes")->type_name("[PATTERN=]URL");
+  add_list(app, "--to", arguments->to_flags, "where events go; repeat for more routes")->type_name("[PATTERN=]URL");
   const auto sources = std::make_shared<SourceArguments>();
   ignore_global_settings(
       *add_list(app, "--from", sources->urls, "also take events in from this source, as `consume` does")
@@ -273,7 +275,7 @@ Action define_relay(CLI::App& app, Session& session) {
   CLI::Option* flag = app.add_flag("--sources", sources->uses_config_sources,
                                    "also take events in from the [[source]] sections of --config");
   ignore_global_settings(*flag);
-  sources->flag = flag;
+  sources->config_sources_flag = flag;
 #ifdef WAYBILL_WITH_HANDLERS
   ignore_global_settings(
       *app.add_flag("--handlers")
@@ -321,7 +323,7 @@ Action define_work(CLI::App& app, Session& session) {
   return [arguments, &app, &session] {
     arguments->relay.service.named = rules_set_by_flags(app);
     arguments->relay.verb = "work";
-    arguments->relay.to = {exec_url(*arguments)};
+    arguments->relay.to_flags = {exec_url(*arguments)};
     switch_to_job_table(session);
     return run_relay(arguments->relay, session);
   };

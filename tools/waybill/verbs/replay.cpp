@@ -33,12 +33,12 @@ struct ReplayOptions {
 };
 
 int run_replay(const ReplayOptions& options, const Session& session) {
-  if (!options.filter.any() && !options.all)
+  if (!options.filter.has_event_filter() && !options.all)
     throw ConfigError("which events? Give --since TIME or another filter, or --all for every one that is kept");
   const auto store = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
   const Subscription subscription = subscription_named(*store, options.name);
   const std::size_t count =
-      replay_events(*store, subscription, {.search = options.filter.search(*store), .dry_run = options.dry_run});
+      replay_events(*store, subscription, {.search = options.filter.to_search(*store), .dry_run = options.dry_run});
   if (session.common.json) {
     print_line(object_text({{"queued", count}, {"dry_run", options.dry_run}}));
     return kDone;

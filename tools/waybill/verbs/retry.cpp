@@ -94,14 +94,14 @@ struct ChangeVerbOptions {
 
 int run_change(const ChangeVerbOptions& options, const ChangeVerb& change_verb, const Session& session) {
   ChangeRequest request = options.request;
-  if (request.numbers.empty() != (options.filter.any() || options.all))
+  if (request.numbers.empty() != (options.filter.has_event_filter() || options.all))
     throw ConfigError(request.numbers.empty()
                           ? "which events? Give event numbers, a filter such as --status dead, or --all for every one"
                           : "give either event numbers or a filter, not both");
   const char* verb = change_verb.name;
   const char* past_participle = change_verb.past_participle;
   const auto store = session.open(request.dry_run ? OpenMode::read_only : OpenMode::read_write);
-  request.search = options.filter.search(*store);
+  request.search = options.filter.to_search(*store);
   // `retry` includes the deliveries of subscriptions by default. `cancel` gives events up, so it has to be told to.
   if (&change_verb == &kRetry) request.search.with_deliveries = true;
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet && request.numbers.empty())

@@ -27,8 +27,8 @@ Examples:
   waybill rollup --store mysql://app@db.example/shop --batch 5 --pause 50ms)";
 
 struct RollupOptions {
-  std::size_t batch{30};
-  Duration pause{0};
+  std::size_t days_per_batch{30};
+  Duration pause_between_batches{0};
 };
 
 int run(const RollupOptions& options, const Session& session) {
@@ -36,11 +36,12 @@ int run(const RollupOptions& options, const Session& session) {
   const bool progress = ::isatty(STDERR_FILENO) == 1 && !session.common.quiet;
   std::size_t total = 0;
   for (bool more = true; more;) {
-    const RollupResult result = repository->rollup(options.batch);
+    const RollupResult result = repository->rollup(options.days_per_batch);
     total += result.days;
     more = result.more;
     if (progress) std::fprintf(stderr, "\rrollup: %zu days\x1b[K\r", total);
-    if (more && options.pause > Duration{0}) std::this_thread::sleep_for(options.pause);  // leaves room for the relays
+    if (more && options.pause_between_batches > Duration{0})
+      std::this_thread::sleep_for(options.pause_between_batches);  // leaves room for the relays
   }
   if (session.common.json)
     print_line(object_text({{"days", total}}));
@@ -53,8 +54,9 @@ int run(const RollupOptions& options, const Session& session) {
 
 Action define_rollup(CLI::App& app, Session& session) {
   const auto options = std::make_shared<RollupOptions>();
-  add_count(app, "--batch", options->batch, "days in one transaction", {1, 100000});
-  add_duration(app, "--pause", options->pause, "wait between two transactions", {Duration{0}, std::chrono::hours{1}});
+  add_count(app, "--batch", options->days_per_batch, "days in one transaction", {1, 100000});
+  add_duration(app, "--pause", options->pause_between_batches, "wait between two transactions",
+               {Duration{0}, std::chrono::hours{1}});
   app.footer(kRollupExamples);
   return [options, &session] { return run(*options, session); };
 }

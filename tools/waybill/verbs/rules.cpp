@@ -40,7 +40,7 @@ RuleValues changes_in(const std::vector<std::string>& arguments) {
   return changes;
 }
 
-std::string origin_in_words(const Rule& rule, const StoreRules& rules) {
+std::string rule_origin_text(const Rule& rule, const StoreRules& rules) {
   const std::string when = rule.since == Timestamp{} ? "" : ", " + format_day(day_of(rule.since));
   switch (rule.origin) {
     case Rule::Origin::url:
@@ -67,7 +67,7 @@ void print_rules(IEventRepository& store, const Session& session) {
     if (spec.name == "time_zone" && !moved_zone.value.empty()) rule = rule != nullptr ? rule : &moved_zone;
     const std::string value = rule != nullptr ? rule->value : std::string{spec.by_default};
     table.add({std::string{spec.name}, value.empty() ? "-" : value,
-               rule != nullptr ? origin_in_words(*rule, rules) : "not set", std::string{spec.help}});
+               rule != nullptr ? rule_origin_text(*rule, rules) : "not set", std::string{spec.help}});
     if (!session.common.json) continue;
     const Rule shown = rule != nullptr ? *rule : Rule{};
     print_json_line(object_text({{"rule", spec.name},

@@ -40,12 +40,12 @@ Examples:
 
 struct ServeArguments {
   std::string listen{"8080"};
-  std::string tokens;
-  std::string certificate;
-  std::string key;
+  std::string tokens_file;
+  std::string certificate_file;
+  std::string private_key_file;
   std::string tls_min_version{"1.0"};
-  std::size_t max_body{16 << 20};
-  std::string audit;
+  std::size_t max_body_bytes{16 << 20};
+  std::string audit_file;
   std::vector<std::string> destinations;
   bool hide_payloads{false};
   bool check{false};
@@ -57,20 +57,21 @@ struct ServeArguments {
 server::HttpServerOptions server_options(const ServeArguments& arguments) {
   server::HttpServerOptions options;
   options.address = server::ListenAddress::parse(arguments.listen);
-  options.max_body = arguments.max_body;
+  options.max_body = arguments.max_body_bytes;
   // The flag is "1.0" to "1.3", and its last digit is the value of the enumerator.
   options.min_tls_version = static_cast<server::TlsVersion>(arguments.tls_min_version.back() - '0');
-  if (arguments.certificate.empty() != arguments.key.empty()) throw ConfigError("--certificate and --key go together");
-  if (!arguments.certificate.empty()) {
-    options.certificate = read_settings(arguments.certificate, "--certificate");
-    options.private_key = read_settings(arguments.key, "--key");
+  if (arguments.certificate_file.empty() != arguments.private_key_file.empty())
+    throw ConfigError("--certificate and --key go together");
+  if (!arguments.certificate_file.empty()) {
+    options.certificate = read_settings(arguments.certificate_file, "--certificate");
+    options.private_key = read_settings(arguments.private_key_file, "--key");
   }
   return options;
 }
 
 server::Access access_of(const ServeArguments& arguments, const server::HttpServerOptions& options) {
-  if (!arguments.tokens.empty())
-    return server::Access::from_text(read_settings(arguments.tokens, "--tokens"), arguments.tokens);
+  if (!arguments.tokens_file.empty())
+    return server::Access::from_text(read_settings(arguments.tokens_file, "--tokens"), arguments.tokens_file);
   const std::string& host = options.address.host;
   if (!server::is_loopback_host(host))
     throw ConfigError("other machines can reach " + host +
@@ -80,9 +81,9 @@ server::Access access_of(const ServeArguments& arguments, const server::HttpServ
 
 void warn_about_exposed_secrets(const ServeArguments& arguments, const server::ListenAddress& address,
                                 const LogSink& log) {
-  warn_if_world_readable(log, arguments.tokens);
-  warn_if_world_readable(log, arguments.key);
-  if (!arguments.tokens.empty() && arguments.certificate.empty() && !server::is_loopback_host(address.host))
+  warn_if_world_readable(log, arguments.tokens_file);
+  warn_if_world_readable(log, arguments.private_key_file);
+  if (!arguments.tokens_file.empty() && arguments.certificate_file.empty() && !server::is_loopback_host(address.host))
     log(LogLevel::warning, "without TLS, tokens and events can be read on their way to " + address.host +
                                "; use --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");
 }
@@ -114,9 +115,9 @@ int check(const ServeArguments& arguments, const Session& session) {
   server::HttpServerOptions options = server_options(arguments);
   (void)access_of(arguments, options);
   warn_about_exposed_secrets(arguments, options.address, session.log());
-  if (!arguments.audit.empty() && !is_writable_or_creatable(arguments.audit))
-    throw ConfigError("can't write the audit file " + arguments.audit);
-  ListenCheck{"serve", session.log()}.address(options.address);
+  if (!arguments.audit_file.empty() && !is_writable_or_creatable(arguments.audit_file))
+    throw ConfigError("can't write the audit file " + arguments.audit_file);
+  ListenCheck{"serve", session.log()}.check_address(options.address);
   check_retention(arguments.maintenance.retention, session.connector(OpenMode::read_only));
   if (check_store(session, arguments.create_tables)) {
     const auto store = session.open(OpenMode::read_only);
@@ -146,7 +147,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   options.answered = [&traffic](unsigned status) { traffic.answered(status); };
   server::Access access = access_of(arguments, options);
   warn_about_exposed_secrets(arguments, options.address, session.log());
-  api::Audit audit{arguments.audit, session.log()};
+  api::Audit audit{arguments.audit_file, session.log()};
   std::unique_ptr<IEventRepository> appending = observer->trace_store(open());
   const StoreTraits traits = appending->store_traits();
   const StoreRules rules = read_rules(*appending);
@@ -161,11 +162,11 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
     traffic.write(page);
     figures.write(page);
   };
-  const auto exporting = observer->start(write);
+  const auto exporting = observer->start_exporting(write);
   const server::WatchPages pages{{write, [&] { return readiness_problem(stores, traffic); }}, access};
   const LogSink log = session.log();
   const api::Service service{{stores, &appender, figures, !arguments.hide_payloads, audit, api::table_of(session),
-                              arguments.max_body, session.transports, destinations, api::store_title(session)},
+                              arguments.max_body_bytes, session.transports, destinations, api::store_title(session)},
                              std::move(access)};
   const auto answer = [&](const server::HttpRequest& request) {
     const auto page = pages.answer(request);
@@ -205,16 +206,17 @@ Action define_serve(CLI::App& app, Session& session) {
   app.add_option("--listen", arguments->listen, "a port of 127.0.0.1, or HOST:PORT")
       ->type_name("ADDRESS")
       ->capture_default_str();
-  app.add_option("--tokens", arguments->tokens, "the access tokens: one ROLE NAME TOKEN on each line")
+  app.add_option("--tokens", arguments->tokens_file, "the access tokens: one ROLE NAME TOKEN on each line")
       ->type_name("FILE");
-  app.add_option("--certificate", arguments->certificate, "serve HTTPS with this certificate and its chain, in PEM")
+  app.add_option("--certificate", arguments->certificate_file,
+                 "serve HTTPS with this certificate and its chain, in PEM")
       ->type_name("FILE");
-  app.add_option("--key", arguments->key, "the certificate's private key, PEM")->type_name("FILE");
+  app.add_option("--key", arguments->private_key_file, "the certificate's private key, PEM")->type_name("FILE");
   add_choice(app, "--tls-min-version", arguments->tls_min_version, "VERSION", "1.0|1.1|1.2|1.3",
              "the lowest version of TLS that clients may use; 1.2 is advised");
-  add_count(app, "--max-body", arguments->max_body, "the largest request body in bytes, also after decompression",
+  add_count(app, "--max-body", arguments->max_body_bytes, "the largest request body in bytes, also after decompression",
             {1024, 1 << 30});
-  app.add_option("--audit", arguments->audit,
+  app.add_option("--audit", arguments->audit_file,
                  "file that gets a line of JSON for each operator's action, such as a retry; without it, these lines "
                  "go to the log output")
       ->type_name("FILE");

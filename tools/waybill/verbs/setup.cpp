@@ -58,7 +58,7 @@ Examples:
 
 struct SetupOptions {
   std::vector<std::string> to;
-  std::string out{kUsualConfig};
+  std::string config_path{kUsualConfig};
   std::string preset;
   bool force{false};
 };
@@ -105,7 +105,7 @@ void require_may_write_file(const std::string& path, bool force) {
 class SetupJob {
  public:
   SetupJob(const SetupOptions& options, const Session& session)
-      : options_(options), session_(session), env_path_(companion_file_path(options.out, ".env")) {}
+      : options_(options), session_(session), env_path_(companion_file_path(options.config_path, ".env")) {}
 
   int run() {
     if (session_.common.store.empty() && session_.common.listed.empty())
@@ -115,9 +115,11 @@ class SetupJob {
     std::vector<RouteOptions> routes = parse_route_flags(options_.to, session_.transports);
     if (routes.empty())
       throw ConfigError("no destination is given; use --to URL, such as --to kafka://HOST or --to stdout:");
-    if (options_.out.empty() || options_.out == "-") throw ConfigError("--out needs the name of a file");
-    if (printable_line(options_.out) != options_.out) throw ConfigError("--out: the name must be printable UTF-8");
-    require_may_write_file(options_.out, options_.force);
+    if (options_.config_path.empty() || options_.config_path == "-")
+      throw ConfigError("--out needs the name of a file");
+    if (printable_line(options_.config_path) != options_.config_path)
+      throw ConfigError("--out: the name must be printable UTF-8");
+    require_may_write_file(options_.config_path, options_.force);
     inspect_database(store, detail::as_store_url(session_.common.store));
     inspect_destinations(std::move(routes));
     detect_connector_in_kafka(store);
@@ -144,7 +146,7 @@ class SetupJob {
     // Events that are read from a log need a store of their own, which is a SQLite file beside the configuration.
     Url file;
     file.scheme = "sqlite";
-    file.path = companion_file_path(options_.out, "-events.db");
+    file.path = companion_file_path(options_.config_path, "-events.db");
     choices_.log_target_store_url = with_absolute_paths(file.to_string());
   }
 
@@ -227,11 +229,11 @@ class SetupJob {
       require_may_write_file(env_path_, options_.force);
       write_new_file(env_path_, secrets, 0600, options_.force);
     }
-    write_new_file(options_.out, text, 0644, options_.force);
+    write_new_file(options_.config_path, text, 0644, options_.force);
   }
 
   [[nodiscard]] std::vector<std::string> next_commands() const {
-    const std::string file = shell_word((options_.out.starts_with('-') ? "./" : "") + options_.out);
+    const std::string file = shell_word((options_.config_path.starts_with('-') ? "./" : "") + options_.config_path);
     std::vector<std::string> commands{"waybill init -c " + file, "waybill relay -c " + file};
     // Waybill's start must be recorded while the connector still runs. For a log, the first read does that, so
     // `consume` comes in between. For polling, the trigger that `init` creates does it.
@@ -254,7 +256,7 @@ class SetupJob {
     if (!is_written) return;
     const std::string secrets =
         secrets_.names().empty() ? "" : ", and its secrets to " + env_path_ + ", which only you can read";
-    print_line("\n" + printable_line("Wrote " + options_.out + secrets + ". Next:"));
+    print_line("\n" + printable_line("Wrote " + options_.config_path + secrets + ". Next:"));
     std::vector<std::string> steps = next_commands();
     for (const std::string& words : steps_before_relay()) steps.insert(steps.end() - 1, "# " + words);
     for (const std::string& step : steps) print_line("  " + step);
@@ -269,7 +271,7 @@ class SetupJob {
                              {"advice", one.advice}});
     const bool has_secrets = !secrets_.names().empty();
     print_json_line(object_text({{"written", is_written},
-                                 {"file", options_.out},
+                                 {"file", options_.config_path},
                                  {"env_file", env_path_, has_secrets},
                                  {"variables", secrets_.names(), has_secrets},
                                  {"preset", choices_.preset},
@@ -298,7 +300,7 @@ Action define_setup(CLI::App& app, Session& session) {
   add_choice(app, "--preset", options->preset, "NAME", std::string{kPresets},
              "production, or device; default: device for SQLite to MQTT, else production");
   ignore_global_settings(
-      *app.add_option("-o,--out", options->out, "the file to write")->type_name("FILE")->capture_default_str());
+      *app.add_option("-o,--out", options->config_path, "the file to write")->type_name("FILE")->capture_default_str());
   ignore_global_settings(*app.add_flag("--force", options->force,
                                        "overwrite the file of --out, and the file of passwords and tokens beside it"));
   app.footer(kSetupExamples);

@@ -38,7 +38,7 @@ struct ShowOptions {
 
 /// Says what has become of an event that its route is done with. The store does not record where an event was
 /// delivered, and today's routes may lead elsewhere, so no destination is named.
-std::string outcome_of(const Event& event, IEventRepository& store) {
+std::string final_outcome_text(const Event& event, IEventRepository& store) {
   const std::string archived = event.archived ? "; moved to the archive" : "";
   if (is_cancelled_too_late(store, event))
     return "cancelled too late: a relay had taken it already, so it may have arrived" + archived;
@@ -86,7 +86,7 @@ void print_route_status(const Event& event, std::vector<Explanation> reasons, co
     return print_line(missing.empty() ? "succeeded: delivered to " + counted(deliveries.size(), "subscription")
                                       : "not delivered to " + missing);
   }
-  const std::string outcome = printable_line(outcome_of(event, store));
+  const std::string outcome = printable_line(final_outcome_text(event, store));
   if (missing.empty() || event.publish_status == Status::cancelled) return print_line(outcome);
   print_line("not delivered to " + missing);
   print_line((event.publish_status == Status::succeeded ? "for its route, it has " : "for its route, it was ") +

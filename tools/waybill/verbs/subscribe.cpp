@@ -34,10 +34,10 @@ Examples:
 struct SubscribeOptions {
   std::string url;
   std::vector<std::string> topics;
-  std::string state;
+  std::string state_file;
   std::string from{"now"};
   std::string name;
-  std::size_t count{0};
+  std::size_t max_events{0};
 };
 
 class SubscribeJob {
@@ -46,7 +46,7 @@ class SubscribeJob {
     warn_about_risky_url(session.log(), options.url);
     SubscriberOptions wanted;
     wanted.topics = options.topics;
-    wanted.state_file = options.state;
+    wanted.state_file = options.state_file;
     wanted.from_start = options.from == "start";
     wanted.name = options.name;
     wanted.log = session.log();
@@ -72,7 +72,7 @@ class SubscribeJob {
  private:
   void print_event(const ReceivedEvent& event) {
     print_json_line(to_cloudevent(event));
-    if (options_.count != 0 && ++printed_events_ >= options_.count) subscriber_->stop();
+    if (options_.max_events != 0 && ++printed_events_ >= options_.max_events) subscriber_->stop();
   }
 
   void report_gap(const Gap& gap) const {
@@ -96,14 +96,14 @@ Action define_subscribe(CLI::App& app, Session& session) {
   const auto options = std::make_shared<SubscribeOptions>();
   app.add_option("URL", options->url, "the ZeroMQ address on which a relay publishes")->required();
   add_list(app, "--topic", options->topics, "only topics with this prefix; repeat for more")->type_name("PREFIX");
-  app.add_option("--state", options->state, "the file that records how far this subscriber has read")
+  app.add_option("--state", options->state_file, "the file that records how far this subscriber has read")
       ->type_name("FILE");
   add_choice(app, "--from", options->from, "WHERE", "now|start",
              "where to begin if --state has no position yet: now, or start (the publisher's oldest event)");
   app.add_option("--name", options->name,
                  "with a zmq+ack URL: the name under which this subscriber acknowledges events")
       ->type_name("NAME");
-  add_count(app, "--count", options->count, "end after N events; 0: never");
+  add_count(app, "--count", options->max_events, "end after N events; 0: never");
   app.footer(kSubscribeExamples);
   return [options, &session] { return SubscribeJob{*options, session}.run(); };
 }

@@ -56,8 +56,8 @@ Examples:
 
 struct SubscriptionFlag {
   const char* name;
-  const char* type;          ///< The type is nullptr for a flag without a value.
-  std::string_view actions;  ///< The actions that accept the flag, separated by blanks.
+  const char* value_type_name;  ///< The type is nullptr for a flag without a value.
+  std::string_view actions;     ///< The actions that accept the flag, separated by blanks.
   const char* help;
   bool is_repeatable{false};
 };
@@ -126,8 +126,8 @@ struct SubscriptionsOptions {
   std::string action;
   std::string name;
   /// The values of each flag that is on the command line, by its name without the leading dashes.
-  std::map<std::string, std::vector<std::string>> given;
-  std::vector<std::string> allowed;
+  std::map<std::string, std::vector<std::string>> flag_values;
+  std::vector<std::string> allowed_destinations;
 };
 
 std::string with_character_replaced(std::string text, char old_one, char new_one) {
@@ -140,72 +140,72 @@ class SubscriptionsJob {
   SubscriptionsJob(const SubscriptionsOptions& options, const Session& session)
       : options_(options),
         session_(session),
-        allowed_(options.allowed),
+        allowed_destinations_(options.allowed_destinations),
         store_(session.open(options.action == "list" || options.action == "test" ? OpenMode::read_only
                                                                                  : OpenMode::read_write)),
-        manager_(*store_, session.transports, allowed_.empty() ? nullptr : &allowed_) {}
+        manager_(*store_, session.transports, allowed_destinations_.empty() ? nullptr : &allowed_destinations_) {}
 
   int run();
 
  private:
   using SaveResult = SubscriptionManager::SaveResult;
 
-  [[nodiscard]] const std::string* flag(const std::string& name) const {
-    const auto found = options_.given.find(name);
-    return found == options_.given.end() ? nullptr : &found->second.back();
+  [[nodiscard]] const std::string* flag_value(const std::string& name) const {
+    const auto found = options_.flag_values.find(name);
+    return found == options_.flag_values.end() ? nullptr : &found->second.back();
   }
-  [[nodiscard]] nlohmann::json fields() const;
-  [[nodiscard]] SubscriptionManager::Secret secret() const;
+  [[nodiscard]] nlohmann::json fields_from_flags() const;
+  [[nodiscard]] SubscriptionManager::Secret secret_from_flags() const;
   [[nodiscard]] std::size_t count_flag_value(const std::string& name) const;
   int list();
   int test();
   int change();
   int rotate();
-  int report(const SaveResult& saved, const std::string& sentence);
+  int print_save_result(const SaveResult& saved, const std::string& sentence);
 
   const SubscriptionsOptions& options_;
   const Session& session_;
-  const AllowedDestinations allowed_;
+  const AllowedDestinations allowed_destinations_;
   const std::unique_ptr<IEventRepository> store_;
   SubscriptionManager manager_;
 };
 
 /// Turns the flags into the JSON object of fields that the HTTP API takes too. A null restores a field's default.
-nlohmann::json SubscriptionsJob::fields() const {
+nlohmann::json SubscriptionsJob::fields_from_flags() const {
   const std::vector<std::string> keys = subscription_keys();
   nlohmann::json fields{{"name", options_.name}};
-  for (const auto& [name, values] : options_.given)
+  for (const auto& [name, values] : options_.flag_values)
     if (const std::string key = with_character_replaced(name, '-', '_');
         std::find(keys.begin(), keys.end(), key) != keys.end())
       fields[key] = values.size() == 1 ? nlohmann::json(values.front()) : nlohmann::json(values);
-  if (const std::string* file = flag("template-file")) {
+  if (const std::string* file = flag_value("template-file")) {
     if (fields.contains("template")) throw ConfigError("give either --template or --template-file, not both");
     std::string text = read_text_file(*file, "--template-file");
     text.erase(text.find_last_not_of('\n') + 1);
     if (text.empty()) throw ConfigError("--template-file: the file is empty");
     fields["template"] = text;
   }
-  if (const std::string* file = flag("header-file")) {
+  if (const std::string* file = flag_value("header-file")) {
     std::vector<std::string> lines = read_setting_lines(*file, "--header-file");
-    if (flag("header") != nullptr)
-      lines.insert(lines.end(), options_.given.at("header").begin(), options_.given.at("header").end());
+    if (flag_value("header") != nullptr)
+      lines.insert(lines.end(), options_.flag_values.at("header").begin(), options_.flag_values.at("header").end());
     fields["header"] = lines;
   }
-  if (const std::string* file = flag("token-file"))
+  if (const std::string* file = flag_value("token-file"))
     if (!fields.emplace("bearer_token", read_setting_lines(*file, "--token-file").front()).second)
       throw ConfigError("give either --bearer-token or --token-file, not both");
-  if (flag("unset") == nullptr) return fields;
-  for (const std::string& name : options_.given.at("unset"))
+  if (flag_value("unset") == nullptr) return fields;
+  for (const std::string& name : options_.flag_values.at("unset"))
     if (!fields.emplace(with_character_replaced(name, '-', '_'), nullptr).second)
       throw ConfigError("--unset " + name + ": it is given a value, too");
   return fields;
 }
 
-SubscriptionManager::Secret SubscriptionsJob::secret() const {
-  const std::string* file = flag("secret-file");
-  if (file != nullptr && flag("no-secret") != nullptr)
+SubscriptionManager::Secret SubscriptionsJob::secret_from_flags() const {
+  const std::string* file = flag_value("secret-file");
+  if (file != nullptr && flag_value("no-secret") != nullptr)
     throw ConfigError("give either --secret-file or --no-secret, not both");
-  if (file == nullptr) return flag("no-secret") != nullptr ? SubscriptionManager::Secret{""} : std::nullopt;
+  if (file == nullptr) return flag_value("no-secret") != nullptr ? SubscriptionManager::Secret{""} : std::nullopt;
   std::string text = read_text_file(*file, "--secret-file");
   text.erase(text.find_last_not_of(" \t\n") + 1);
   if (text.empty()) throw ConfigError("--secret-file: the file is empty");
@@ -214,21 +214,21 @@ SubscriptionManager::Secret SubscriptionsJob::secret() const {
 
 std::size_t SubscriptionsJob::count_flag_value(const std::string& name) const {
   std::size_t value = 0;
-  if (const std::string* text = flag(name))
+  if (const std::string* text = flag_value(name))
     if (const std::string problem = read_count(*text, {0, SIZE_MAX}, value); !problem.empty())
       throw ConfigError("--" + name + ": " + problem);
   return value;
 }
 
 int SubscriptionsJob::list() {
-  const SubscriptionListing listing{flag("search") != nullptr ? *flag("search") : "", count_flag_value("offset"),
-                                    count_flag_value("limit")};
+  const SubscriptionQuery listing{flag_value("search") != nullptr ? *flag_value("search") : "",
+                                  count_flag_value("offset"), count_flag_value("limit")};
   if (!options_.name.empty()) (void)subscription_named(*store_, options_.name);
   std::vector<SubscriptionStats> all = Subscriptions{*store_}.stats();
   std::erase_if(all, [&](const auto& one) { return !options_.name.empty() && one.subscription.name != options_.name; });
   const bool has_any = !all.empty();
   const std::size_t total =
-      session_.common.json && options_.given.empty() ? all.size() : filter_sort_and_paginate(all, listing);
+      session_.common.json && options_.flag_values.empty() ? all.size() : filter_sort_and_paginate(all, listing);
   const Timestamp now = store_->now();
   if (session_.common.json)
     for (const SubscriptionStats& one : all)
@@ -247,10 +247,10 @@ int SubscriptionsJob::list() {
 }
 
 int SubscriptionsJob::test() {
-  const std::string* payload = flag("payload");
+  const std::string* payload = flag_value("payload");
   const TestDeliveryResult result =
       send_test_event(subscription_named(*store_, options_.name), payload != nullptr ? *payload : kTestEventPayload,
-                      session_.transports, allowed_);
+                      session_.transports, allowed_destinations_);
   if (session_.common.json) {
     print_json_line(json_text(test_delivery_json(result)));
   } else {
@@ -261,40 +261,40 @@ int SubscriptionsJob::test() {
 }
 
 int SubscriptionsJob::change() {
-  const nlohmann::json given = fields();
+  const nlohmann::json given = fields_from_flags();
   const nlohmann::ordered_json before = subscription_fields(subscription_named(*store_, options_.name), false);
-  const SaveResult saved = manager_.change(options_.name, given, secret());
+  const SaveResult saved = manager_.change(options_.name, given, secret_from_flags());
   const nlohmann::ordered_json after = subscription_fields(saved.subscription, false);
   for (const char* key : {"header", "bearer_token"})
     if (!given.contains(key) && !before[key].empty() && after[key].empty())
       session_.log()(LogLevel::warning, options_.name + " has another server now, so its --" +
                                             with_character_replaced(key, '_', '-') +
                                             " is removed; give it again if that server is to have it");
-  return report(saved, saved.changed ? "is changed" : "is unchanged");
+  return print_save_result(saved, saved.changed ? "is changed" : "is unchanged");
 }
 
 int SubscriptionsJob::rotate() {
-  const std::string* text = flag("overlap");
+  const std::string* text = flag_value("overlap");
   const SaveResult saved = manager_.rotate(
-      options_.name, parse_secret_overlap(text != nullptr ? std::optional{*text} : std::nullopt), secret());
+      options_.name, parse_secret_overlap(text != nullptr ? std::optional{*text} : std::nullopt), secret_from_flags());
   const Subscription& rotated = saved.subscription;
-  if (rotated.old_secret.empty()) return report(saved, "has a new secret, and no other signs");
-  return report(saved,
-                "has a new secret; the old one signs too until " + format_short(rotated.old_secret_until) + " UTC");
+  if (rotated.old_secret.empty()) return print_save_result(saved, "has a new secret, and no other signs");
+  return print_save_result(
+      saved, "has a new secret; the old one signs too until " + format_short(rotated.old_secret_until) + " UTC");
 }
 
-int SubscriptionsJob::report(const SaveResult& saved, const std::string& sentence) {
-  const std::string glob = flag("to") != nullptr ? glob_for_destination(saved.subscription.to) : "";
+int SubscriptionsJob::print_save_result(const SaveResult& saved, const std::string& sentence) {
+  const std::string glob = flag_value("to") != nullptr ? glob_for_destination(saved.subscription.to) : "";
   if (session_.common.json) {
     nlohmann::ordered_json object = subscription_json(saved.subscription, nullptr, store_->now(), true);
     object["changed"] = saved.changed;
-    if (!saved.secret.empty()) object["secret"] = saved.secret;
+    if (!saved.generated_secret.empty()) object["secret"] = saved.generated_secret;
     if (!glob.empty()) object["allow_destination"] = glob;
     print_json_line(json_text(object));
     return kDone;
   }
   print_line(options_.name + " " + sentence);
-  if (!saved.secret.empty()) print_line("secret, shown this once: " + saved.secret);
+  if (!saved.generated_secret.empty()) print_line("secret, shown this once: " + saved.generated_secret);
   if (!glob.empty()) print_line("its relay needs: --allow-destination " + shell_word(glob));
   return kDone;
 }
@@ -305,32 +305,33 @@ int SubscriptionsJob::run() {
   if (action == "list") return list();
   if (action == "test") return test();
   if (action == "rotate") return rotate();
-  if (action == "add") return report(manager_.add(fields(), secret()), "is added");
+  if (action == "add") return print_save_result(manager_.add(fields_from_flags(), secret_from_flags()), "is added");
   if (action == "change") return change();
   if (action == "pause") {
-    const SaveResult saved =
-        manager_.apply(name, {.by = operator_name(), .reason = flag("reason") != nullptr ? *flag("reason") : ""});
-    return report(saved, saved.changed ? "is paused" : "was paused already");
+    const SaveResult saved = manager_.pause_or_resume(
+        name, {.by = operator_name(), .reason = flag_value("reason") != nullptr ? *flag_value("reason") : ""});
+    return print_save_result(saved, saved.changed ? "is paused" : "was paused already");
   }
   if (action == "resume") {
-    const SaveResult saved = manager_.apply(name, {.kind = DestinationCommand::Kind::resume, .by = operator_name()});
-    return report(saved, saved.changed ? "is resumed" : "was not paused");
+    const SaveResult saved =
+        manager_.pause_or_resume(name, {.kind = DestinationCommand::Kind::resume, .by = operator_name()});
+    return print_save_result(saved, saved.changed ? "is resumed" : "was not paused");
   }
   const SaveResult saved = manager_.remove(name);
-  return report(saved, saved.subscription.configured
-                           ? "is removed; a relay that still has it in its configuration adds it anew"
-                           : "is removed");
+  return print_save_result(saved, saved.subscription.configured
+                                      ? "is removed; a relay that still has it in its configuration adds it anew"
+                                      : "is removed");
 }
 
 void require_flags_valid_for_action(const SubscriptionsOptions& options) {
   const std::string& action = options.action;
   if (options.name.empty() && action != "list")
     throw ConfigError("the name is missing: subscriptions " + action + " NAME");
-  if (action == "add" && !options.given.contains("to")) throw ConfigError("add needs a destination: --to URL");
-  if (action == "change" && options.given.empty()) throw ConfigError("change needs a flag, such as --topic");
+  if (action == "add" && !options.flag_values.contains("to")) throw ConfigError("add needs a destination: --to URL");
+  if (action == "change" && options.flag_values.empty()) throw ConfigError("change needs a flag, such as --topic");
   for (const SubscriptionFlag& flag : kSubscriptionFlags) {
-    const auto given = options.given.find(flag.name);
-    if (given == options.given.end()) continue;
+    const auto given = options.flag_values.find(flag.name);
+    if (given == options.flag_values.end()) continue;
     const std::string name = "--" + given->first;
     if (flag.actions.find(action) == std::string_view::npos)
       throw ConfigError(name + " is not for " + action + ", but for: " + std::string{flag.actions});
@@ -372,13 +373,13 @@ Action define_subscriptions(CLI::App& app, Session& session) {
       });
   options->action = "list";
   app.add_option("NAME", options->name, "the subscription's name: letters, digits, . _ and -");
-  add_list(app, "--allow-destination", options->allowed,
+  add_list(app, "--allow-destination", options->allowed_destinations,
            "URL pattern; `test` sends only to a matching URL; if given, `add` and `change` refuse other URLs")
       ->type_name("GLOB");
   for (const SubscriptionFlag& flag : kSubscriptionFlags) {
     const std::string name = std::string{"--"} + flag.name;
-    CLI::Option* option =
-        flag.type == nullptr ? app.add_flag(name)->disable_flag_override() : app.add_option(name)->type_name(flag.type);
+    CLI::Option* option = flag.value_type_name == nullptr ? app.add_flag(name)->disable_flag_override()
+                                                          : app.add_option(name)->type_name(flag.value_type_name);
     if (flag.actions == kAddAndChangeActions)
       option->description(flag.help)->group("For add and change");
     else
@@ -391,7 +392,7 @@ Action define_subscriptions(CLI::App& app, Session& session) {
   app.callback([options, &app] {
     for (const SubscriptionFlag& flag : kSubscriptionFlags)
       if (const CLI::Option* option = app.get_option(std::string{"--"} + flag.name); option->count() > 0)
-        options->given[flag.name] = option->results();
+        options->flag_values[flag.name] = option->results();
   });
   app.footer(kSubscriptionsExamples);
   return [options, &session] {

@@ -42,8 +42,8 @@ Examples:
 struct MaintenanceVerbOptions {
   Duration older_than{0};
   std::string before;
-  std::size_t batch{1000};
-  Duration pause{0};
+  std::size_t batch_size{1000};
+  Duration pause_between_batches{0};
   bool older_than_given{false};
   bool dry_run{false};
 };
@@ -52,7 +52,7 @@ struct MaintenanceVerb {
   const char* verb;
   const char* past_participle;
   Removal removal;
-  std::size_t (IEventUpkeep::*work)(Timestamp before, std::size_t limit);
+  std::size_t (IEventUpkeep::*remove_batch)(Timestamp before, std::size_t limit);
 };
 
 constexpr MaintenanceVerb kArchive{"archive", "archived", Removal::archive, &IEventUpkeep::archive};
@@ -101,12 +101,13 @@ int run(const MaintenanceVerb& upkeep, const MaintenanceVerbOptions& options, co
         !rule.empty() && rule != overridden)
       throw std::runtime_error("stopped with " + counted(total, "event") + " " + upkeep.past_participle +
                                ", because the store's rule has changed to " + rule);
-    return ((*repository).*upkeep.work)(before, options.batch);
+    return ((*repository).*upkeep.remove_batch)(before, options.batch_size);
   };
   while (const std::size_t count = step()) {
     total += count;
     if (progress) std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", upkeep.verb, total, upkeep.past_participle);
-    if (options.pause > Duration{0}) std::this_thread::sleep_for(options.pause);  // leaves room for the relays
+    if (options.pause_between_batches > Duration{0})
+      std::this_thread::sleep_for(options.pause_between_batches);  // leaves room for the relays
   }
   const std::string answer =
       object_text({{upkeep.past_participle, total}, {"before", before}, {"expired", expired, expired.has_value()}});
@@ -125,8 +126,9 @@ Action define_maintenance_verb(CLI::App& app, Session& session, const Maintenanc
           ->default_str("");
   add_time(app, "--before", options->before,
            "take finished events last changed before this time; give either this flag or --older-than");
-  add_count(app, "--batch", options->batch, "events in one transaction", {1, 100000});
-  add_duration(app, "--pause", options->pause, "wait between two transactions", {Duration{0}, std::chrono::hours{1}});
+  add_count(app, "--batch", options->batch_size, "events in one transaction", {1, 100000});
+  add_duration(app, "--pause", options->pause_between_batches, "wait between two transactions",
+               {Duration{0}, std::chrono::hours{1}});
   app.add_flag("--dry-run", options->dry_run, "only count the events; change nothing");
   app.footer(examples);
   return [options, older_than, &session, &upkeep] {

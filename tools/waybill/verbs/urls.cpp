@@ -32,7 +32,7 @@ const char* type_name(OptionType type) {
   return "choice";
 }
 
-std::string values_of(const OptionSpec& spec) {
+std::string accepted_values_text(const OptionSpec& spec) {
   if (spec.type == OptionType::choice) return std::string{spec.choices};
   std::string text = type_name(spec.type);
   if (!spec.choices.empty()) text += " " + std::string{spec.choices};
@@ -47,8 +47,8 @@ void print_text(const char* title, const FactoryRegistry<Interface>& registry) {
     if (entry.options.empty()) continue;
     Table table{{{"    OPTION", 0}, {"VALUES", 0}, {"DEFAULT", 0}, {"", 0}}};
     for (const OptionSpec& spec : entry.options)
-      table.add(
-          {"    " + std::string{spec.name}, values_of(spec), std::string{spec.default_value}, std::string{spec.help}});
+      table.add({"    " + std::string{spec.name}, accepted_values_text(spec), std::string{spec.default_value},
+                 std::string{spec.help}});
     table.print();
   }
 }
@@ -60,7 +60,7 @@ void print_json(const char* kind, const FactoryRegistry<Interface>& registry) {
     for (const OptionSpec& spec : entry.options)
       push_object(options, {{"name", spec.name},
                             {"type", type_name(spec.type)},
-                            {"values", values_of(spec)},
+                            {"values", accepted_values_text(spec)},
                             {"default", spec.default_value},
                             {"help", spec.help}});
     print_line(object_text(

@@ -77,7 +77,7 @@ class AmqpProducer final : public IProducer {
 
   ~AmqpProducer() override {
     const linger discard{1, 0};  // Drop unsent bytes, which must not arrive after the message is resent.
-    if (std::all_of(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); }))
+    if (std::all_of(channels_.begin(), channels_.end(), [](const Channel& one) { return one.unconfirmed.empty(); }))
       connection_.close_gracefully();
     else
       ::setsockopt(api_.amqp_get_sockfd(connection_.state()), SOL_SOCKET, SO_LINGER, &discard, sizeof discard);
@@ -91,7 +91,7 @@ class AmqpProducer final : public IProducer {
       return ready_receipts_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
     try {
       Channel& channel = channel_for(message.topic);
-      channel.pending[++channel.last_delivery_tag] = {tag, &message};
+      channel.unconfirmed[++channel.last_delivery_tag] = {tag, &message};
       publish(channel.number, message);
     } catch (const TransportError& error) {
       connection_error_ = error.what();
@@ -122,7 +122,7 @@ class AmqpProducer final : public IProducer {
     std::string exchange{};
     bool open{false};
     std::uint64_t last_delivery_tag{0};
-    std::map<std::uint64_t, UnconfirmedMessage> pending{};  ///< by delivery tag
+    std::map<std::uint64_t, UnconfirmedMessage> unconfirmed{};  ///< by delivery tag
   };
 
   /// Returns an open channel in confirm mode for the exchange: the one that it has, or else one without unconfirmed
@@ -131,7 +131,8 @@ class AmqpProducer final : public IProducer {
     auto found =
         std::find_if(channels_.begin(), channels_.end(), [&](const Channel& one) { return one.exchange == exchange; });
     if (found == channels_.end())
-      found = std::find_if(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); });
+      found =
+          std::find_if(channels_.begin(), channels_.end(), [](const Channel& one) { return one.unconfirmed.empty(); });
     if (found == channels_.end() && std::ssize(channels_) < api_.amqp_get_channel_max(connection_.state()))
       found = channels_.insert(found, Channel{static_cast<amqp_channel_t>(channels_.size() + 1)});
     Channel& channel = found == channels_.end() ? channels_.back() : *found;  // The last is shared if all are taken.
@@ -196,7 +197,7 @@ class AmqpProducer final : public IProducer {
   void handle_return(Channel& channel, const amqp_basic_properties_t& properties) {
     const std::string id =
         (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
-    const auto returned = std::erase_if(channel.pending, [&](const auto& one) {
+    const auto returned = std::erase_if(channel.unconfirmed, [&](const auto& one) {
       if (one.second.message->id != id) return false;
       ready_receipts_.push_back(no_topic_receipt(
           one.second, "no queue is bound to take it (NO_ROUTE); no_subscriber=deliver would count it as delivered"));
@@ -208,9 +209,10 @@ class AmqpProducer final : public IProducer {
   /// Handles an ack (`taken`) or a nack. With `multiple`, it covers all delivery tags up to its own.
   template <class Confirm>
   void handle_confirm(Channel& channel, const Confirm& confirm, bool taken) {
-    const auto last = channel.pending.upper_bound(confirm.delivery_tag);
-    auto one = confirm.multiple != 0 ? channel.pending.begin() : channel.pending.lower_bound(confirm.delivery_tag);
-    for (; one != last; one = channel.pending.erase(one))
+    const auto last = channel.unconfirmed.upper_bound(confirm.delivery_tag);
+    auto one =
+        confirm.multiple != 0 ? channel.unconfirmed.begin() : channel.unconfirmed.lower_bound(confirm.delivery_tag);
+    for (; one != last; one = channel.unconfirmed.erase(one))
       ready_receipts_.push_back(taken ? Receipt{one->second.tag}
                                       : no_topic_receipt(one->second, "a queue is full or down (nack)"));
   }
@@ -228,9 +230,9 @@ class AmqpProducer final : public IProducer {
       if (of_message) return says("message size " + std::to_string(message.body.size()) + " ");
       return says(says("to topic '") ? "topic '" + message.routing_key + "'" : "exchange '" + message.topic + "'");
     };
-    const bool names_some = std::any_of(channel.pending.begin(), channel.pending.end(), is_named);
+    const bool names_some = std::any_of(channel.unconfirmed.begin(), channel.unconfirmed.end(), is_named);
     const Receipt::Kind blame = of_message ? Receipt::Kind::suspect : Receipt::Kind::no_topic;
-    for (const auto& one : channel.pending)
+    for (const auto& one : channel.unconfirmed)
       ready_receipts_.push_back({one.second.tag, names_some && !is_named(one) ? Receipt::Kind::again : blame, why});
     channel = Channel{channel.number};
     amqp_channel_close_ok_t answer{};

@@ -175,7 +175,7 @@ class AmqpConsumer final : public IConsumer {
       open_channel();
       amqp_table_entry_t offset{amqp_bytes_view("x-stream-offset"), amqp_stream_offset(read_position_.start())};
       const std::string refusal = try_basic_consume({1, &offset});
-      read_position_.subscribe(refusal.empty());
+      read_position_.note_subscribed(refusal.empty());
       position_search_deadline_.reset();
       if (refusal.empty()) return;
       // It is no stream. The refusal names the queue's type, and any but a classic queue may count deliveries.
@@ -295,7 +295,7 @@ class AmqpConsumer final : public IConsumer {
         connection_.throw_on_error(api_.amqp_basic_ack(connection_.state(), channel_, whole.ack.tag, 0));
       return;
     }
-    whole.ack.position_after = read_position_.position_after();
+    whole.ack.position_after = read_position_.position_after_last_read();
     received_body_bytes_ += whole.message.body.size();
     received_messages_.push_back(std::move(whole));
   }

@@ -48,7 +48,7 @@ AmqpReadPosition::StreamStart AmqpReadPosition::start() const {
   return first_contact_time_ > 0 ? StreamStart{StreamStart::Kind::time, first_contact_time_} : StreamStart{};
 }
 
-void AmqpReadPosition::subscribe(bool is_stream) {
+void AmqpReadPosition::note_subscribed(bool is_stream) {
   if (queue_type_ == (is_stream ? "queue" : "stream")) restart_from_beginning("was made anew with another type");
   needs_resubscribe_ = has_fallen_behind_ = saw_offset_before_checkpoint_ = false;
   queue_type_ = is_stream ? "stream" : "queue";
@@ -62,7 +62,7 @@ void AmqpReadPosition::note_queue_gone(const std::string& how) {
 }
 
 /// Continues the search in another phase, which takes a new subscription.
-void AmqpReadPosition::move(SearchPhase phase) {
+void AmqpReadPosition::continue_search_in(SearchPhase phase) {
   search_phase_ = phase;
   needs_resubscribe_ = true;
 }
@@ -73,7 +73,7 @@ void AmqpReadPosition::restart_from_beginning(const std::string& how) {
   first_contact_time_ = 0;
   was_stream_seen_empty_ = false;
   last_read_ = last_acknowledged_ = {};
-  move(SearchPhase::nothing_read_yet);
+  continue_search_in(SearchPhase::nothing_read_yet);
 }
 
 bool AmqpReadPosition::accept_stream_message(Message& message, std::uint64_t offset) {
@@ -98,7 +98,7 @@ bool AmqpReadPosition::matches_checkpoint(std::uint64_t offset, const std::strin
   if (search_phase_ == SearchPhase::position_found) {
     // A gap may be a loss to retention, or just the stream's internal records, which have offsets too. Looking for the
     // last message again tells the two apart: if it is still there, nothing after it was removed.
-    if (has_fallen_behind_ && gap > 1) move(SearchPhase::at_last_read_offset);
+    if (has_fallen_behind_ && gap > 1) continue_search_in(SearchPhase::at_last_read_offset);
     return !needs_resubscribe_;
   }
   // The message is older than the last one that was read, so that one may still come.
@@ -110,7 +110,7 @@ bool AmqpReadPosition::matches_checkpoint(std::uint64_t offset, const std::strin
   if (follows ? saw_offset_before_checkpoint_ : fingerprint != last_read_.fingerprint)
     restart_from_beginning("was made anew");
   else if (follows && search_phase_ == SearchPhase::in_last_chunk)
-    move(SearchPhase::at_last_read_offset);
+    continue_search_in(SearchPhase::at_last_read_offset);
   else if (gap > 0 && (search_phase_ == SearchPhase::at_last_read_offset || was_stream_seen_empty_))
     record_loss_and_skip_to(offset);
   return !needs_resubscribe_;
@@ -138,7 +138,7 @@ void AmqpReadPosition::note_idle() {
     restart_from_beginning("was made anew");
   else if (search_phase_ == SearchPhase::at_last_read_offset ||
            (search_phase_ == SearchPhase::position_found && has_fallen_behind_))
-    move(SearchPhase::in_last_chunk);  // RabbitMQ 3.10 falls silent where the next segment was removed.
+    continue_search_in(SearchPhase::in_last_chunk);  // RabbitMQ 3.10 falls silent where the next segment was removed.
 }
 
 }  // namespace waybill::brokers

@@ -36,14 +36,14 @@ class AmqpReadPosition {
   /// Returns where the next subscription must begin, if the queue is a stream.
   [[nodiscard]] StreamStart start() const;
   /// Notes that this subscription has been made.
-  void subscribe(bool is_stream);
+  void note_subscribed(bool is_stream);
   /// Notes that the queue has ceased to exist, as `how` says.
   void note_queue_gone(const std::string& how);
 
   /// Returns true if the stream's message is to be handed on, and then sets its position.
   [[nodiscard]] bool accept_stream_message(Message& message, std::uint64_t offset);
   /// Returns the position just after the last message that was taken.
-  [[nodiscard]] const StreamPosition& position_after() const noexcept { return last_read_; }
+  [[nodiscard]] const StreamPosition& position_after_last_read() const noexcept { return last_read_; }
   void acknowledge(StreamPosition position_after) { last_acknowledged_ = std::move(position_after); }
   /// Notes that messages have had to wait for this consumer, so that retention may have deleted unread ones.
   void note_fallen_behind() noexcept { has_fallen_behind_ = true; }
@@ -66,7 +66,7 @@ class AmqpReadPosition {
   [[nodiscard]] bool matches_checkpoint(std::uint64_t offset, const std::string& fingerprint);
   void record_loss_and_skip_to(std::uint64_t offset);
   /// Continues the search in another phase, which takes a new subscription.
-  void move(SearchPhase phase);
+  void continue_search_in(SearchPhase phase);
   void restart_from_beginning(const std::string& how);
 
   std::string queue_;

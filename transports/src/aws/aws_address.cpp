@@ -84,7 +84,7 @@ std::string regional_host(std::string_view service, std::string_view region) {
 }
 
 std::string Address::queue_url_or_topic_arn(std::string path) const {
-  if (service == Service::sqs) return server + path;
+  if (service == Service::sqs) return base_url + path;
   std::ranges::replace(path, '/', ':');
   return "arn:" + std::string{partition_of(region).name} + ":sns:" + region + ":" + path;
 }

@@ -16,7 +16,7 @@ enum class Service { sqs, sns };
 /// Says where the requests of one URL go.
 struct Address {
   Service service{Service::sqs};
-  std::string server{};  ///< `https://HOST[:PORT]/`
+  std::string base_url{};  ///< `https://HOST[:PORT]/`
   std::string region{};
 
   /// Returns the queue's URL or the topic's ARN for `ACCOUNT/NAME`.

@@ -31,7 +31,7 @@ constexpr std::array<OptionSpec, 7> kAwsOptions{{
 
 void check_aws(aws::Service service, const Settings& settings) {
   (void)aws::address_of(service, settings);
-  (void)aws::EntryWriter(settings.options);
+  (void)aws::BatchEntryWriter(settings.options);
   aws::check_credential_options(settings);
   if (settings.options.text("deduplication_id").find("{event_no}") == std::string::npos)
     throw ConfigError("deduplication_id needs {event_no}, or AWS would drop different events as duplicates");

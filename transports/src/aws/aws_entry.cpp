@@ -46,13 +46,13 @@ std::string valid_or_hashed_id(const std::string& id) {
 
 }  // namespace
 
-std::size_t Entry::bytes() const {
+std::size_t BatchEntry::bytes() const {
   std::size_t sum = body.size();
   for (const auto& [name, value] : attributes) sum += name.size() + std::string_view{"String"}.size() + value.size();
   return sum;
 }
 
-EntryWriter::EntryWriter(const Options& options)
+BatchEntryWriter::BatchEntryWriter(const Options& options)
     : always_sets_group_id_(options.given("group_id") && !options.text("group_id").empty()) {
   std::string_view list = options.text("attributes");
   if (!options.given("attributes") && options.text("mode") != "binary") list = "id,content-type,traceparent";
@@ -64,8 +64,8 @@ EntryWriter::EntryWriter(const Options& options)
     throw ConfigError("attributes takes at most 8 names: AWS allows 10, and Waybill needs 2 of them");
 }
 
-Entry EntryWriter::write(std::size_t tag, const Message& message) const {
-  Entry entry{.tag = tag};
+BatchEntry BatchEntryWriter::write(std::size_t tag, const Message& message) const {
+  BatchEntry entry{.tag = tag};
   if (is_valid_sqs_text(message.body)) {
     entry.body = message.body;
   } else {

@@ -10,7 +10,7 @@
 namespace waybill::brokers::aws {
 
 /// One message of a batch request.
-struct Entry {
+struct BatchEntry {
   std::size_t tag{0};
   std::string body{};
   std::vector<std::pair<std::string, std::string>> attributes{};
@@ -22,11 +22,11 @@ struct Entry {
 };
 
 /// Turns messages into entries. Immutable and thread-safe.
-class EntryWriter {
+class BatchEntryWriter {
  public:
   /// Throws ConfigError.
-  explicit EntryWriter(const Options& options);
-  [[nodiscard]] Entry write(std::size_t tag, const Message& message) const;
+  explicit BatchEntryWriter(const Options& options);
+  [[nodiscard]] BatchEntry write(std::size_t tag, const Message& message) const;
 
  private:
   /// These headers become attributes. The list is fixed, because a filter must find its attribute in every message.

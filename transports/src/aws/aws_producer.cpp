@@ -45,14 +45,14 @@ class BatchProducer final : public IProducer {
         credentials_(fetch_credentials(settings, address_.region, settings.connect_timeout)),
         http_options_(http_options_of(settings)) {
     const std::string why =
-        transports::HttpClient(http_options_).try_connection(address_.server, settings.connect_timeout);
+        transports::HttpClient(http_options_).try_connection(address_.base_url, settings.connect_timeout);
     if (!why.empty()) throw TransportError(why);
   }
 
   void send(std::size_t tag, const Message& message) override {
     if (std::string fault = invalid_name_reason(address_.service, message.topic); !fault.empty())
       return receipts_.push_back({tag, Receipt::Kind::no_topic, std::move(fault)});
-    Entry entry = writer_.write(tag, message);
+    BatchEntry entry = writer_.write(tag, message);
     const std::size_t bytes = entry.bytes();
     if (bytes > kMaxAwsMessageBytes)
       return receipts_.push_back(
@@ -86,7 +86,7 @@ class BatchProducer final : public IProducer {
  private:
   struct Batch {
     std::string path;  ///< `ACCOUNT/NAME` of the queue or topic.
-    std::vector<Entry> entries{};
+    std::vector<BatchEntry> entries{};
     std::size_t bytes{0};
     Credentials signed_with{};  ///< Kept to mask them in an error answer, even after a renewal.
   };
@@ -118,7 +118,7 @@ class BatchProducer final : public IProducer {
     }
     if (ended.status != 200) return fail_entries(batch, batch.entries, parse_error_response(ended.status, ended.body));
     const auto results = parse_batch_results(ended.body);
-    for (const Entry& entry : batch.entries) {
+    for (const BatchEntry& entry : batch.entries) {
       const auto found = results.find(std::to_string(entry.tag));
       if (found == results.end())
         fail_entries(batch, {&entry, 1}, {"HTTP 200", "the answer does not confirm the message"});
@@ -129,18 +129,18 @@ class BatchProducer final : public IProducer {
     }
   }
 
-  void fail_entries(const Batch& batch, std::span<const Entry> entries, const AwsError& refusal) {
+  void fail_entries(const Batch& batch, std::span<const BatchEntry> entries, const AwsError& refusal) {
     transports::MaskedAnswer answer(refusal.code + (refusal.message.empty() ? "" : ": " + refusal.message), false);
     answer.hide_secret(batch.signed_with.secret);
     answer.hide_secret(batch.signed_with.token);  // AWS quotes the request's headers when a signature is wrong.
-    for (const Entry& entry : entries) answer.hide_body(entry.body);
+    for (const BatchEntry& entry : entries) answer.hide_body(entry.body);
     const ErrorClassification meaning = classify_aws_error(refusal);
     const std::string reason = batch.path + ": " + std::string{meaning.summary} + " (" + answer.shown() + ")";
     if (meaning.kind == Receipt::Kind::no_broker) {
       connection_error_ = reason;
       return;
     }
-    for (const Entry& entry : entries) receipts_.push_back({entry.tag, meaning.kind, reason});
+    for (const BatchEntry& entry : entries) receipts_.push_back({entry.tag, meaning.kind, reason});
     if (meaning.kind == Receipt::Kind::no_topic) return_unsent_batches_for(batch.path);
   }
 
@@ -149,13 +149,13 @@ class BatchProducer final : public IProducer {
   void return_unsent_batches_for(const std::string& path) {
     for (const Batch& batch : unsent_batches_)
       if (batch.path == path)
-        for (const Entry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::again});
+        for (const BatchEntry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::again});
     std::erase_if(unsent_batches_, [&](const Batch& batch) { return batch.path == path; });
   }
 
   const Settings& settings_;
   Address address_;
-  EntryWriter writer_;
+  BatchEntryWriter writer_;
   Credentials credentials_;
   Countdown next_credential_renewal_{credentials_.renew_after};
   HttpOptions http_options_;

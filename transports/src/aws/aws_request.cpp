@@ -9,10 +9,10 @@
 namespace waybill::brokers::aws {
 namespace {
 
-std::string sqs_send_message_batch_body(const std::string& queue, std::span<const Entry> entries) {
+std::string sqs_send_message_batch_body(const std::string& queue, std::span<const BatchEntry> entries) {
   nlohmann::json request;
   request["QueueUrl"] = queue;
-  for (const Entry& entry : entries) {
+  for (const BatchEntry& entry : entries) {
     nlohmann::json& one = request["Entries"].emplace_back();
     one["Id"] = std::to_string(entry.tag);
     one["MessageBody"] = entry.body;
@@ -24,11 +24,11 @@ std::string sqs_send_message_batch_body(const std::string& queue, std::span<cons
   return request.dump();
 }
 
-std::string sns_publish_batch_body(const std::string& topic, std::span<const Entry> entries) {
+std::string sns_publish_batch_body(const std::string& topic, std::span<const BatchEntry> entries) {
   std::string form = "Action=PublishBatch&Version=2010-03-31";
   append_form_field(form, "TopicArn", topic);
   std::size_t members = 0;
-  for (const Entry& entry : entries) {
+  for (const BatchEntry& entry : entries) {
     const std::string member = "PublishBatchRequestEntries.member." + std::to_string(++members);
     append_form_field(form, member + ".Id", std::to_string(entry.tag));
     append_form_field(form, member + ".Message", entry.body);
@@ -53,10 +53,10 @@ void append_form_field(std::string& form, std::string_view name, std::string_vie
   percent_encode(value, kPlain, form.append("&").append(name).append("="));
 }
 
-transports::Request batch_request(const Address& address, const std::string& path, std::span<const Entry> entries,
+transports::Request batch_request(const Address& address, const std::string& path, std::span<const BatchEntry> entries,
                                   const Credentials& credentials) {
   // The URL has neither path nor query, which versions of libcurl sign in different ways.
-  transports::Request request{address.server, {}, {}};
+  transports::Request request{address.base_url, {}, {}};
   if (address.service == Service::sqs) {
     request.headers = {"Content-Type: application/x-amz-json-1.0", "X-Amz-Target: AmazonSQS.SendMessageBatch"};
     request.body = sqs_send_message_batch_body(address.queue_url_or_topic_arn(path), entries);

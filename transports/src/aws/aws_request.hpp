@@ -19,6 +19,6 @@ void append_form_field(std::string& form, std::string_view name, std::string_vie
 
 /// `path` is `ACCOUNT/NAME`. Each entry's tag is its id in the request.
 [[nodiscard]] transports::Request batch_request(const Address& address, const std::string& path,
-                                                std::span<const Entry> entries, const Credentials& credentials);
+                                                std::span<const BatchEntry> entries, const Credentials& credentials);
 
 }  // namespace waybill::brokers::aws

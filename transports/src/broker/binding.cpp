@@ -110,7 +110,7 @@ MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
 
 // Returns which fields of an event choose its topic and routing key. Events that agree in those share an endpoint,
 // which the relay can pause by itself.
-EndpointFields MessageWriter::fields() const {
+EndpointFields MessageWriter::endpoint_fields() const {
   return {address_uses_placeholder("{topic}"), address_uses_placeholder("{event_type}"),
           address_uses_placeholder("{routing_key}")};
 }

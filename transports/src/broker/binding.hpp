@@ -21,7 +21,7 @@ class MessageWriter {
   /// The store's origin may be empty. Throws InvalidEvent.
   [[nodiscard]] Message write(const Event& event, const transports::StoreIdentity& store) const;
   /// Returns the fields of an event that choose its topic and routing key.
-  [[nodiscard]] EndpointFields fields() const;
+  [[nodiscard]] EndpointFields endpoint_fields() const;
   /// Returns false if other fields take part too, so that events of one endpoint may go to different topics.
   [[nodiscard]] bool fields_determine_address() const;
 

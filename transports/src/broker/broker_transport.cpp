@@ -65,7 +65,7 @@ class BrokerTransport final : public ITransport, private ISender {
   /// The state of an endpoint that has messages in flight.
   struct EndpointInFlight {
     std::size_t message_count{0};
-    Time confirmed_at{};
+    Time last_confirmed_at{};
   };
   using InFlightByEndpoint = std::map<Endpoint, EndpointInFlight>;
 
@@ -78,7 +78,7 @@ class BrokerTransport final : public ITransport, private ISender {
     Time deadline;
     bool is_sent{false};  ///< If false, it waits until the receipts of `awaiting_late_receipt_` have come.
     /// Its key for LateReceipts. It is set in `awaiting_late_receipt_`, where `delivery` and `endpoint_entry` dangle.
-    std::string name{};
+    std::string late_receipt_key{};
   };
   using InFlightMessages = std::map<std::size_t, InFlightMessage>;  ///< By tag, so the oldest is first.
 
@@ -103,7 +103,7 @@ class BrokerTransport final : public ITransport, private ISender {
   // Sending
 
   /// Returns whether one more message may be sent. Call it only while something is in flight, as it needs a client.
-  [[nodiscard]] bool has_room() const {
+  [[nodiscard]] bool can_send_more() const {
     return in_flight_.size() < slots() && bytes_in_flight_ < kMaxBodyBytesInFlight && awaiting_late_receipt_.empty() &&
            hold() == Hold::none;
   }
@@ -115,11 +115,12 @@ class BrokerTransport final : public ITransport, private ISender {
     if (in_flight_.empty()) return true;
     const InFlightMessage& oldest = in_flight_.begin()->second;
     const Duration last_moment = std::min<Duration>(kReceiptGracePeriod, oldest.delivery->budget / 4);
-    return send_mode_ == SendMode::shared && has_room() && now < std::min(overdue_at(), oldest.deadline - last_moment);
+    return send_mode_ == SendMode::concurrent && can_send_more() &&
+           now < std::min(overdue_at(), oldest.deadline - last_moment);
   }
 
   void fill_slots() {
-    if (in_flight_.empty()) send_mode_ = SendMode::shared;
+    if (in_flight_.empty()) send_mode_ = SendMode::concurrent;
     if (in_flight_.empty() && !awaiting_late_receipt_.empty() &&
         Clock::now() > last_gave_up_waiting_at_ + kMaxWaitForLateReceipts)
       drop_connection();
@@ -160,7 +161,7 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// Sends the next event of the aggregate without waiting, if the client keeps it behind the last one.
   const InFlightMessage* send_next_of_aggregate(const InFlightMessage& last) {
-    if (send_mode_ != SendMode::shared || !has_room()) return nullptr;
+    if (send_mode_ != SendMode::concurrent || !can_send_more()) return nullptr;
     const auto client_agrees = [&] {
       was_pipelining_declined_ = !connector_.client()->keeps_order_behind(last.message);
       return !was_pipelining_declined_;
@@ -232,7 +233,8 @@ class BrokerTransport final : public ITransport, private ISender {
     std::optional<std::string> down;
     for (const Receipt& receipt : receipts_) {
       if (auto late = awaiting_late_receipt_.extract(receipt.tag)) {
-        if (receipt.kind == Receipt::Kind::confirmed) late_receipts_.note_confirmed(std::move(late.mapped().name), now);
+        if (receipt.kind == Receipt::Kind::confirmed)
+          late_receipts_.note_confirmed(std::move(late.mapped().late_receipt_key), now);
         if (receipt.kind == Receipt::Kind::no_broker) down = receipt.reason;
         restart_receipt_timer(now);
       }
@@ -243,7 +245,7 @@ class BrokerTransport final : public ITransport, private ISender {
         down = receipt.reason;
         continue;
       }
-      consume_receipt(receipt, found->second, now);
+      handle_receipt(receipt, found->second, now);
       bytes_in_flight_ -= found->second.message.body.size();
       if (--found->second.endpoint_entry->second.message_count == 0)
         in_flight_by_endpoint_.erase(found->second.endpoint_entry);
@@ -258,14 +260,14 @@ class BrokerTransport final : public ITransport, private ISender {
     return !down;
   }
 
-  void consume_receipt(const Receipt& receipt, const InFlightMessage& pending, Time now) {
+  void handle_receipt(const Receipt& receipt, const InFlightMessage& pending, Time now) {
     BegunEvent& delivery = *pending.delivery;
     if (send_mode_ == SendMode::isolated && receipt.kind != Receipt::Kind::again)
       suspect_event_numbers_.erase(delivery.event->event_no);
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
         reported_partition_outage_ = false;
-        pending.endpoint_entry->second.confirmed_at = now;
+        pending.endpoint_entry->second.last_confirmed_at = now;
         resend_policy_.note_confirmed(pending.endpoint_entry->first, delivery.event->event_no);
         return window_->end(delivery, Outcome::delivered());
       case Receipt::Kind::suspect:
@@ -375,7 +377,7 @@ class BrokerTransport final : public ITransport, private ISender {
     InFlightMessages messages = extract_in_flight_messages();
     std::erase_if(messages, [](const auto& one) { return !one.second.is_sent; });
     for (auto& [tag, pending] : messages)
-      pending.name = LateReceipts::message_key(*pending.delivery->event, pending.message);
+      pending.late_receipt_key = LateReceipts::message_key(*pending.delivery->event, pending.message);
     awaiting_late_receipt_.merge(messages);  // The messages keep their addresses.
     last_gave_up_waiting_at_ = now;
   }
@@ -384,7 +386,7 @@ class BrokerTransport final : public ITransport, private ISender {
   /// endpoint has confirmed other messages meanwhile, only a part of it is failing, such as a partition, and only this
   /// event waits.
   [[nodiscard]] Outcome outcome_without_receipt(const InFlightMessage& pending, const std::string& reason) const {
-    if (pending.endpoint_entry->second.confirmed_at >= pending.sent_at)
+    if (pending.endpoint_entry->second.last_confirmed_at >= pending.sent_at)
       return {Outcome::Kind::not_attempted, reason, timeout_};
     Outcome silent = Outcome::unavailable(reason);
     silent.endpoint = endpoint_fields_;
@@ -428,7 +430,7 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// A suspect is sent with nothing else in flight. The mode is `draining` until the others have ended, and then
   /// `isolated`.
-  enum class SendMode { shared, draining, isolated };
+  enum class SendMode { concurrent, draining, isolated };
 
   /// It is declared before `connector_`, so that the messages outlive the client, which may refer to them.
   InFlightMessages in_flight_;
@@ -437,7 +439,7 @@ class BrokerTransport final : public ITransport, private ISender {
   InFlightMessages awaiting_late_receipt_;
   Connector<IProducer> connector_;
   const MessageWriter writer_;
-  const EndpointFields endpoint_fields_{writer_.fields()};
+  const EndpointFields endpoint_fields_{writer_.endpoint_fields()};
   const Duration timeout_{connector_.settings().timeout};
   std::function<transports::StoreIdentity()> read_identity_;  ///< It is empty once `identity_` has been read.
   transports::StoreIdentity identity_;
@@ -451,7 +453,7 @@ class BrokerTransport final : public ITransport, private ISender {
   bool was_pipelining_declined_{false};  ///< The client's last answer was that a follower must wait.
 
   std::unordered_set<std::string> suspect_event_numbers_;
-  SendMode send_mode_{SendMode::shared};
+  SendMode send_mode_{SendMode::concurrent};
   ResendPolicy resend_policy_;
   LateReceipts late_receipts_;
   bool reported_partition_outage_{false};
@@ -474,7 +476,7 @@ void register_broker(TransportRegistry& registry, const Broker& broker) {
     const MessageWriter writer(broker, settings_of(broker, Role::producer, url));
     // AMQP takes an empty exchange or an empty routing key, but no queue gets a message that has neither.
     if (const Message message = writer.write(event, {"origin"});
-        message.topic.empty() && message.routing_key.empty() && writer.fields().any())
+        message.topic.empty() && message.routing_key.empty() && writer.endpoint_fields().any())
       throw InvalidEvent("", "its exchange and its routing key are both empty");
   };
   const auto check_url = [&broker](const Url& url) { (void)messages_of(broker, url, {}); };

@@ -44,7 +44,8 @@ class Connector {
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
     // Begin a new attempt if there is none, if the last one has failed, or if it has been running for too long.
-    if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.has_expired())) begin();
+    if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.has_expired()))
+      start_attempt();
     // The connector waits a little longer than the client, whose own error says more.
     if (!attempt_ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
       throw TransportError(std::string{error_marks::kNoConnection} + " within " +
@@ -76,8 +77,8 @@ class Connector {
     Settings settings;
     std::unique_ptr<Client> client{};
     std::string failure{};
-    std::promise<void> end{};
-    std::future<void> completion{end.get_future()};
+    std::promise<void> completion_promise{};
+    std::future<void> completion{completion_promise.get_future()};
   };
 
   [[nodiscard]] bool attempt_ends_within(Duration wait) const {
@@ -98,11 +99,11 @@ class Connector {
   /// must be gone before the messages that it refers to.
   void close_with_timeout() {
     try {
-      attempt_->end = {};
-      attempt_->completion = attempt_->end.get_future();
+      attempt_->completion_promise = {};
+      attempt_->completion = attempt_->completion_promise.get_future();
       std::thread closer = detail::start_thread([attempt = attempt_] {
         attempt->client.reset();
-        attempt->end.set_value();
+        attempt->completion_promise.set_value();
       });
       attempt_ends_within(settings_.timeout + max_attempt_duration()) ? closer.join() : closer.detach();
     } catch (const std::exception&) {
@@ -110,7 +111,7 @@ class Connector {
     }
   }
 
-  void begin() {
+  void start_attempt() {
     release_client_and_attempt();
     try {
       attempt_ =
@@ -131,7 +132,7 @@ class Connector {
       } catch (const std::exception& error) {
         attempt->failure = error.what();
       }
-      attempt->end.set_value();
+      attempt->completion_promise.set_value();
     });
   }
 

@@ -34,8 +34,8 @@ struct MappedColumn {
   std::string_view option;
   std::string EventContent::*column;
   std::string_view default_template;
-  std::string_view debezium;
-  std::string_view minimal{default_template};
+  std::string_view debezium_template;
+  std::string_view minimal_template{default_template};
 };
 
 constexpr std::array<MappedColumn, 4> kMappedColumns{{
@@ -113,7 +113,7 @@ void move_origin_from_id_to_event(std::string& id, NewEvent& event) {
 std::string json_quoted(std::string_view bytes) { return transports::json_literal(as_text(bytes)); }
 
 /// Builds event_headers. A name that occurs several times gets an array.
-class HeaderObject {
+class HeadersJsonBuilder {
  public:
   void add(std::string_view name, std::string_view value) { values_[json_quoted(name)].push_back(json_quoted(value)); }
 
@@ -141,7 +141,7 @@ std::optional<std::string> topic_column_value(std::string_view bytes) {
 /// Returns the message's own headers, plus the parts of it that the columns do not hold in full.
 std::optional<std::string> headers_for(const NewEvent& event, const Message& message, const Binding& binding,
                                        bool without_id) {
-  HeaderObject headers;
+  HeadersJsonBuilder headers;
   for (const auto& [name, value] : message.headers)
     if (!same_header_name(name, content_type_header(binding)) && !(without_id && name == "id"))
       headers.add(name, value);
@@ -164,10 +164,10 @@ std::optional<std::string> headers_for(const NewEvent& event, const Message& mes
 struct MessageMapping::Rules {
   const Broker& broker;
   bool takes_any{false};
-  bool debezium{false};
-  bool minimal{false};
+  bool accepts_debezium{false};
+  bool accepts_minimal{false};
   std::vector<MessageTemplate> templates{};  ///< They are in the order of kMappedColumns.
-  std::vector<bool> given{};                 ///< For each template, whether the URL has given it.
+  std::vector<bool> is_template_from_url{};  ///< For each template, whether the URL has given it.
 };
 
 MessageMapping::MessageMapping(const Broker& broker, const Url& url) {
@@ -176,11 +176,11 @@ MessageMapping::MessageMapping(const Broker& broker, const Url& url) {
               options.text("accept") == "minimal"};
   for (const MappedColumn& mapped : kMappedColumns) {
     const std::string_view text = options.text(mapped.option);
-    const std::string_view otherwise = rules.debezium  ? mapped.debezium
-                                       : rules.minimal ? mapped.minimal
-                                                       : mapped.default_template;
+    const std::string_view otherwise = rules.accepts_debezium  ? mapped.debezium_template
+                                       : rules.accepts_minimal ? mapped.minimal_template
+                                                               : mapped.default_template;
     rules.templates.emplace_back(mapped.option, text.empty() ? otherwise : text);
-    rules.given.push_back(!text.empty());
+    rules.is_template_from_url.push_back(!text.empty());
     if (text.empty()) continue;
     if (options.given("accept") && options.text("accept") == "events")
       throw ConfigError(std::string{mapped.option} + " is for messages that are not events; write accept=any");
@@ -198,8 +198,8 @@ bool MessageMapping::takes_any() const noexcept { return rules_->takes_any; }
 NewEvent MessageMapping::event_of(const Message& message, std::string_view spare_number) const {
   const Rules& rules = *rules_;
   std::optional<Message> routed;
-  if (rules.debezium) routed = without_json_converter_quoting(message);
-  if (rules.minimal) routed = with_id_as_header(message);
+  if (rules.accepts_debezium) routed = without_json_converter_quoting(message);
+  if (rules.accepts_minimal) routed = with_id_as_header(message);
   const Message& plain = routed ? *routed : message;
   NewEvent event;
   event.event_source = truncate_with_hash(std::string{rules.broker.scheme});
@@ -212,18 +212,19 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
     std::string value = rules.templates[at].fill(plain, event.event_payload);
     // A value that the user asked for must be there, and so must the id in the two formats that have one. Anything else
     // falls back to a stand-in.
-    if (value.empty() && (rules.given[at] || ((rules.debezium || rules.minimal) && is_number)))
+    if (value.empty() &&
+        (rules.is_template_from_url[at] || ((rules.accepts_debezium || rules.accepts_minimal) && is_number)))
       throw InvalidEvent(std::string{mapped.option}, std::string{mapped.option} + "=" + rules.templates[at].text() +
                                                          ": the message has no such value");
     if (value.empty()) value = is_number ? spare_number : "message";
     // Debezium's router names its topics `outbox.event.AGGREGATE_TYPE`, of which only the last part is of use.
-    if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopicPrefix) &&
-        value.size() > kDebeziumTopicPrefix.size())
+    if (rules.accepts_debezium && !rules.is_template_from_url[at] && value == plain.topic &&
+        value.starts_with(kDebeziumTopicPrefix) && value.size() > kDebeziumTopicPrefix.size())
       value.erase(0, kDebeziumTopicPrefix.size());
-    if (rules.minimal && is_number) move_origin_from_id_to_event(value, event);
+    if (rules.accepts_minimal && is_number) move_origin_from_id_to_event(value, event);
     event.*mapped.column = truncate_with_hash(std::move(value));
   }
-  event.event_headers = headers_for(event, plain, rules.broker.binding, rules.minimal);
+  event.event_headers = headers_for(event, plain, rules.broker.binding, rules.accepts_minimal);
   return event;
 }
 

@@ -92,8 +92,8 @@ MessageTemplate::MessageTemplate(std::string_view option, std::string_view text)
       throw refusal("its braces are not in pairs");
     std::string_view names = text.substr(open + 1, close - open - 1);
     do {
-      if (!is_message_placeholder(part.names.emplace_back(cut_word(names, '|'))))
-        throw refusal("{" + printable_line(part.names.back()) + "} is not a part of a message");
+      if (!is_message_placeholder(part.placeholder_names.emplace_back(cut_word(names, '|'))))
+        throw refusal("{" + printable_line(part.placeholder_names.back()) + "} is not a part of a message");
     } while (!names.empty());
     text.remove_prefix(close + 1);
   }
@@ -103,9 +103,9 @@ std::string MessageTemplate::fill(const Message& message, std::string_view json)
   std::string filled;
   for (const TextAndPlaceholder& part : parts_) {
     std::string value;
-    for (const std::string& name : part.names)
+    for (const std::string& name : part.placeholder_names)
       if (value.empty()) value = placeholder_value(name, message, json);
-    if (value.empty() && !part.names.empty()) return {};
+    if (value.empty() && !part.placeholder_names.empty()) return {};
     filled.append(part.text).append(as_text(value));
   }
   return filled;

@@ -22,7 +22,8 @@ class MessageTemplate {
  private:
   struct TextAndPlaceholder {
     std::string text;
-    std::vector<std::string> names;  ///< A placeholder follows the text; its first name with a value counts.
+    /// A placeholder follows the text; its first name with a value counts.
+    std::vector<std::string> placeholder_names;
   };
   std::string text_;
   std::vector<TextAndPlaceholder> parts_;

@@ -32,7 +32,7 @@ std::string stable_id_from_log(const Event& event) {
 /// - for a route, the published_time, which no attempt changes but the one that succeeds;
 /// - for a subscription, its id and the time of queueing, which come as `subscription ID-TIME` in locked_by.
 ///
-/// A store that `is_refilled` is filled anew from a database's log at each start. Its row ids and times of queueing
+/// A store that `is_ephemeral` is filled anew from a database's log at each start. Its row ids and times of queueing
 /// differ each time, so those are left out.
 std::string stable_delivery_id(const Event& event, bool is_refilled) {
   constexpr std::string_view kOfSubscription = "subscription ";
@@ -71,21 +71,23 @@ NameTemplate::NameTemplate(std::string_view text) {
 
 std::string NameTemplate::fill(const Event& event, const transports::StoreIdentity& store,
                                bool rejects_empty_values) const {
-  const std::string delivery = has_placeholder("{delivery}") ? stable_delivery_id(event, store.is_refilled) : "";
+  const std::string delivery = has_placeholder("{delivery}") ? stable_delivery_id(event, store.is_ephemeral) : "";
   const PlaceholderTexts values = placeholder_values(event, store.origin, delivery);
   std::string name;
   for (const TextAndPlaceholder& part : parts_) {
-    if (rejects_empty_values && values[part.placeholder].empty())
-      throw InvalidEvent("", "its address names " + std::string{kPlaceholders[part.placeholder]} + ", which is empty");
-    name.append(part.text).append(values[part.placeholder]);
+    if (rejects_empty_values && values[part.placeholder_index].empty())
+      throw InvalidEvent(
+          "", "its address names " + std::string{kPlaceholders[part.placeholder_index]} + ", which is empty");
+    name.append(part.text).append(values[part.placeholder_index]);
   }
   name += trailing_text_;
   return name;
 }
 
 bool NameTemplate::has_placeholder(std::string_view placeholder) const {
-  return std::any_of(parts_.begin(), parts_.end(),
-                     [&](const TextAndPlaceholder& part) { return kPlaceholders[part.placeholder] == placeholder; });
+  return std::any_of(parts_.begin(), parts_.end(), [&](const TextAndPlaceholder& part) {
+    return kPlaceholders[part.placeholder_index] == placeholder;
+  });
 }
 
 }  // namespace waybill::brokers

@@ -26,7 +26,7 @@ class NameTemplate {
  private:
   struct TextAndPlaceholder {
     std::string text;
-    std::size_t placeholder;  ///< This placeholder follows the text.
+    std::size_t placeholder_index;  ///< This placeholder follows the text.
   };
   std::vector<TextAndPlaceholder> parts_;
   std::string trailing_text_;

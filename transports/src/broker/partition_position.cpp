@@ -28,17 +28,18 @@ bool consume_decimal(std::string_view& text, Number& number) {
 }  // namespace
 
 std::string PartitionPosition::text() const {
-  return std::string{kPositionTextPrefix} + ' ' + std::to_string(next) +
+  return std::string{kPositionTextPrefix} + ' ' + std::to_string(next_offset) +
          (last_read ? ' ' + std::to_string(last_read->offset) + ' ' + last_read->position : "");
 }
 
 std::optional<PartitionPosition> PartitionPosition::parse(std::string_view text) {
   PartitionPosition place;
-  if (cut_word(text, ' ') != kPositionTextPrefix || !consume_decimal(text, place.next) || place.next < kOldestOffset)
+  if (cut_word(text, ' ') != kPositionTextPrefix || !consume_decimal(text, place.next_offset) ||
+      place.next_offset < kOldestOffset)
     return std::nullopt;
   if (text.empty()) return place;
   LastReadMessage last_read;
-  if (!consume_decimal(text, last_read.offset) || last_read.offset < 0 || last_read.offset >= place.next)
+  if (!consume_decimal(text, last_read.offset) || last_read.offset < 0 || last_read.offset >= place.next_offset)
     return std::nullopt;
   last_read.position = text;
   place.last_read = std::move(last_read);

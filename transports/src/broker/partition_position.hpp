@@ -24,7 +24,7 @@ struct LastReadMessage {
 struct PartitionPosition {
   static constexpr std::int64_t kOldestOffset = -1;  ///< The offset means the log's start, with no loss before it.
 
-  std::int64_t next{kOldestOffset};  ///< The first offset that has not been read.
+  std::int64_t next_offset{kOldestOffset};  ///< The first offset that has not been read.
   std::optional<LastReadMessage> last_read{};
 
   /// The text is a single line.

@@ -28,19 +28,19 @@ class ResendPolicy {
     EndpointState& at = endpoints_[endpoint];
     EventResends& event = events_[event_no];
     if (at.is_down || event.count == kMaxImmediateResends ||
-        (event.count > 0 && event.confirmations == at.confirmations)) {
+        (event.count > 0 && event.confirmations_at_last_failure == at.confirmation_count)) {
       at.is_down = true;
       events_.erase(event_no);
       return false;
     }
-    event = {event.count + 1, at.confirmations};
+    event = {event.count + 1, at.confirmation_count};
     return true;
   }
 
   void note_confirmed(const Endpoint& endpoint, const std::string& event_no) {
     const auto found = endpoints_.find(endpoint);
     if (found == endpoints_.end()) return;
-    found->second = {found->second.confirmations + 1, false};
+    found->second = {found->second.confirmation_count + 1, false};
     events_.erase(event_no);
     if (events_.empty()) endpoints_.erase(found);
   }
@@ -50,12 +50,13 @@ class ResendPolicy {
   static constexpr std::size_t kMaxTrackedEntries = 20'000;
 
   struct EndpointState {
-    std::uint64_t confirmations{0};
+    std::uint64_t confirmation_count{0};
     bool is_down{false};
   };
   struct EventResends {
     int count{0};
-    std::uint64_t confirmations{0};  ///< The endpoint's count of confirmations when this event last failed.
+    /// The endpoint's count of confirmations when this event last failed.
+    std::uint64_t confirmations_at_last_failure{0};
   };
 
   std::map<Endpoint, EndpointState> endpoints_;

@@ -38,7 +38,7 @@ constexpr std::array<OptionSpec, 6> kCommonConsumerOptions{{
      "the aggregate id for a raw message; empty: its key, or else its routing key, or else its topic"},
     {"in_flight", OptionType::integer, "500", "the most messages that are stored in one transaction", "1..10000"},
 }};
-constexpr std::array<OptionSpec, 4> kConnectingOptions{{
+constexpr std::array<OptionSpec, 4> kConnectionOptions{{
     {"timeout", OptionType::duration, "4s",
      "how long to wait for an answer from the broker before it counts as unavailable", "10ms..1h"},
     {"connect_timeout", OptionType::duration, "3s", "how long to try to connect and log in", "10ms..10m"},
@@ -100,7 +100,7 @@ std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
   const auto add = [&](std::span<const OptionSpec> more) { table.insert(table.end(), more.begin(), more.end()); };
   add(role == Role::producer ? broker.producer.options : broker.consumer.options);
   role == Role::producer ? add(kCommonProducerOptions) : add(kCommonConsumerOptions);
-  add(kConnectingOptions);
+  add(kConnectionOptions);
   if (broker.tls_port != 0) add(kBrokerTlsOptions);
   for (OptionSpec& spec : table)
     if (broker.tls_by_default && spec.name == "tls") spec = {"tls", OptionType::boolean, "yes", "use TLS"};

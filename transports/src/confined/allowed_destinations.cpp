@@ -126,7 +126,7 @@ bool glob_host_permits_address(const std::string& host, const transports::IpAddr
   using transports::AddressKind;
   if (address.kind == AddressKind::global || host == address.text) return true;
   if (has_wildcard(host)) return false;
-  return address.kind == (host == "localhost" ? AddressKind::loopback : AddressKind::internal);
+  return address.kind == (host == "localhost" ? AddressKind::loopback : AddressKind::private_network);
 }
 
 /// The advice leaves out the path of a URL with a host, because it may be secret.
@@ -142,8 +142,8 @@ std::string allow_destination_hint(Url place) {
 
 AllowedDestinations::AllowedDestinations(std::vector<std::string> globs) : globs_(std::move(globs)) {
   for (const std::string& glob : globs_) {
-    patterns_.push_back(parse_destination_glob(glob == "*" ? "https://*:*" : glob));
-    if (glob == "*") patterns_.push_back(parse_destination_glob("http://*:*"));
+    parsed_globs_.push_back(parse_destination_glob(glob == "*" ? "https://*:*" : glob));
+    if (glob == "*") parsed_globs_.push_back(parse_destination_glob("http://*:*"));
   }
 }
 
@@ -153,7 +153,7 @@ std::string AllowedDestinations::refusal(const Url& url) const {
   if (is_http_or_https(place) && is_nonstandard_ip_notation(place.host))
     return refused + "; write an address as four decimal numbers";
   if (is_http_or_https(place) && transports::path_climbs(place.path)) return refused + "; its path has .. in it";
-  if (std::none_of(patterns_.begin(), patterns_.end(), [&](const Url& one) { return glob_covers(one, place); }))
+  if (std::none_of(parsed_globs_.begin(), parsed_globs_.end(), [&](const Url& one) { return glob_covers(one, place); }))
     return refused + allow_destination_hint(place);
   if (!is_http_or_https(place)) return {};
   const auto reaches = [&](const Url& one) {
@@ -161,7 +161,7 @@ std::string AllowedDestinations::refusal(const Url& url) const {
     const auto address = transports::parse_ip_address(place.host == "localhost" ? "127.0.0.1" : place.host);
     return !address || glob_host_permits_address(one.host, *address);
   };
-  if (std::any_of(patterns_.begin(), patterns_.end(), reaches)) return {};
+  if (std::any_of(parsed_globs_.begin(), parsed_globs_.end(), reaches)) return {};
   return refused + ": a * reaches public addresses only" + allow_destination_hint(place);
 }
 
@@ -177,7 +177,7 @@ std::string AllowedDestinations::refusal(const Url& url, std::string_view addres
   const auto reaches = [&](const Url& one) {
     return glob_covers(one, one.host == direct.host ? direct : place) && glob_host_permits_address(one.host, *real);
   };
-  if (std::any_of(patterns_.begin(), patterns_.end(), reaches)) return {};
+  if (std::any_of(parsed_globs_.begin(), parsed_globs_.end(), reaches)) return {};
   return url.host + " leads to " + real->text + ", which is not public and not allowed" +
          allow_destination_hint(direct);
 }

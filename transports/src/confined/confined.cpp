@@ -14,7 +14,7 @@ namespace {
 
 /// Options that name no file, socket, proxy, variable or identity, and weaken no check. A new option is refused until
 /// it stands here.
-constexpr std::string_view kHarmlessOptions =
+constexpr std::string_view kSafeUrlOptions =
     " fields template content_type format mode timeout connect_timeout other"
     " group_id deduplication_id attributes"
     " batch_events batch_bytes method query hide_path concurrency deliver_on retry_on reject_on wait_on"
@@ -26,11 +26,11 @@ constexpr std::string_view kHarmlessOptions =
 constexpr std::int64_t kMaxAllowListedConcurrency = 64;
 
 /// The variables that an `exec:` program inherits. The relay's other variables may hold its passwords.
-constexpr const char* kAllowListedEnvVariables = "PATH,LANG,LC_*,TZ";
+constexpr const char* kInheritedEnvVariables = "PATH,LANG,LC_*,TZ";
 
-void require_harmless_options(const Url& url) {
+void require_safe_url_options(const Url& url) {
   for (const auto& [name, value] : url.query)
-    if (kHarmlessOptions.find(" " + name + " ") == std::string_view::npos)
+    if (kSafeUrlOptions.find(" " + name + " ") == std::string_view::npos)
       throw ConfigError("option " + name + " is for routes of the relay's own configuration only; leave it out");
 }
 
@@ -54,7 +54,7 @@ void check_confined(const TransportRegistry& registry, std::string_view url, con
   transports::refuse_pasted_address(url, registry);
   registry.check(url);
   Url parsed = Url::parse(url);
-  require_harmless_options(parsed);  // first: what follows would read the files that options name
+  require_safe_url_options(parsed);  // first: what follows would read the files that options name
 #ifdef WAYBILL_WITH_SHAPING
   transports::check_and_remove_shaping(parsed);
 #endif
@@ -67,7 +67,7 @@ std::unique_ptr<ITransport> open_confined(const TransportRegistry& registry, std
                                           const AllowedDestinations& allowed, OpenContext context) {
   check_confined(registry, url, &allowed);
   Url parsed = Url::parse(url);
-  if (parsed.scheme == "exec") parsed.query.emplace_back("env", kAllowListedEnvVariables);
+  if (parsed.scheme == "exec") parsed.query.emplace_back("env", kInheritedEnvVariables);
   if (transports::is_http_or_https(parsed))
     context.refuse_address = [allowed, parsed](std::string_view address) { return allowed.refusal(parsed, address); };
   return registry.entries().find(parsed.scheme)->second.open(parsed, context);

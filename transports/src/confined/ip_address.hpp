@@ -8,10 +8,10 @@
 namespace waybill::transports {
 
 enum class AddressKind {
-  global,    ///< public
-  internal,  ///< of a private network
+  global,           ///< public
+  private_network,  ///< of a private network
   loopback,
-  special,  ///< link-local, a cloud's metadata service, multicast, reserved
+  special_purpose,  ///< link-local, a cloud's metadata service, multicast, reserved
 };
 
 struct IpAddress {

@@ -79,7 +79,7 @@ void OpenCalls::abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> e
   if (found == calls_.end()) return;
   found->second.is_abandoned = true;
   if (!found->second.answer) had_unanswered_call_ = true;
-  found->second.handled = handled;
+  found->second.handled_count = handled;
   found->second.events = std::move(events);
   record_late_outcomes(found);
   announce_change();
@@ -90,7 +90,8 @@ void OpenCalls::record_late_outcomes(Calls::iterator found) {
   Call& call = found->second;
   if (!call.answer) return;
   const CallAnswer& answer = *call.answer;
-  for (; call.handled < answer.handled && !call.events.empty(); ++call.handled, call.events.pop_front())
+  for (; call.handled_count < answer.handled_count && !call.events.empty();
+       ++call.handled_count, call.events.pop_front())
     late_outcomes_.push_back({std::move(call.events.front()), Outcome::delivered()});
   // A failure is kept only if the service never answered the cancel. Then no attempt was counted for the timeout, and
   // the failure is the handler's own. Otherwise it would be counted twice, or be just the result of the interruption.
@@ -135,7 +136,7 @@ Outcome OpenCalls::next_success_outcome() {
 
 // The service takes no events if it is shut down, if it has not answered an abandoned call at all, or if abandoned
 // calls take up all its slots.
-std::string OpenCalls::outage() const {
+std::string OpenCalls::outage_reason() const {
   const std::lock_guard lock(mutex_);
   if (!shutdown_reason_.empty()) return shutdown_reason_;
   std::size_t hanging = 0;
@@ -148,7 +149,7 @@ std::string OpenCalls::outage() const {
   return std::string{error_marks::kAllHandlersHang} + ", and ignores the interruption; restart the service";
 }
 
-void OpenCalls::record(Id id, CallAnswer answer) {
+void OpenCalls::record_answer(Id id, CallAnswer answer) {
   const std::lock_guard lock(mutex_);
   const auto found = calls_.find(id);
   if (found == calls_.end() || !found->second.is_running()) return;
@@ -158,21 +159,21 @@ void OpenCalls::record(Id id, CallAnswer answer) {
   announce_change();
 }
 
-bool OpenCalls::end(std::string why) {
+bool OpenCalls::shut_down(std::string why) {
   const std::lock_guard lock(mutex_);
   shutdown_reason_ = std::move(why);
   return std::any_of(calls_.begin(), calls_.end(),
                      [](const auto& one) { return one.second.is_running() && !one.second.is_abandoned; });
 }
 
-std::uint64_t OpenCalls::version() const {
+std::uint64_t OpenCalls::change_count() const {
   const std::lock_guard lock(mutex_);
-  return version_;
+  return change_count_;
 }
 
 void OpenCalls::await_change(std::uint64_t seen, Duration longest) const {
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, longest, [&] { return version_ != seen; });
+  changed_.wait_for(lock, longest, [&] { return change_count_ != seen; });
 }
 
 void OpenCalls::wake() {
@@ -181,7 +182,7 @@ void OpenCalls::wake() {
 }
 
 void OpenCalls::announce_change() {
-  ++version_;
+  ++change_count_;
   changed_.notify_all();
 }
 

@@ -18,7 +18,7 @@ namespace waybill::transports {
 /// The service's latest answer to a call: its progress, or its final result. The first `handled` events have succeeded.
 struct CallAnswer {
   bool is_final{false};
-  std::size_t handled{0};
+  std::size_t handled_count{0};
   std::optional<Outcome> failure{};  ///< Set if the event after the handled ones has failed.
 };
 
@@ -53,7 +53,7 @@ class OpenCalls {
 
   explicit OpenCalls(std::size_t concurrency) : concurrency_(concurrency) {}
 
-  /// Takes a slot for a new call, and returns its id. Returns nullopt if all slots are taken, or after end().
+  /// Takes a slot for a new call, and returns its id. Returns nullopt if all slots are taken, or after shut_down().
   [[nodiscard]] std::optional<Id> open();
   [[nodiscard]] std::optional<CallAnswer> answer_to(Id id) const;
   /// Forgets the call's progress, so that answer_to() shows whether the service still answers.
@@ -72,15 +72,15 @@ class OpenCalls {
   /// level as the failure.
   [[nodiscard]] Outcome next_success_outcome();
   /// Returns why the service can take no event, or an empty text.
-  [[nodiscard]] std::string outage() const;
+  [[nodiscard]] std::string outage_reason() const;
 
   /// Stores an answer of the service. Ignores an unknown call, and anything after a final answer.
-  void record(Id id, CallAnswer answer);
+  void record_answer(Id id, CallAnswer answer);
   /// Lets no further call begin. Returns whether a worker still waits for the final answer to a call.
-  bool end(std::string why);
+  bool shut_down(std::string why);
 
   /// Counts the changes, so that a caller can wait for the next one without missing it.
-  [[nodiscard]] std::uint64_t version() const;
+  [[nodiscard]] std::uint64_t change_count() const;
   void await_change(std::uint64_t seen, Duration longest) const;
   /// Ends the waits in await_change(), as a change would.
   void wake();
@@ -90,7 +90,7 @@ class OpenCalls {
     std::optional<CallAnswer> answer{};
     bool is_abandoned{false};
     // These are for an abandoned call, of which the service may say only later which event runs.
-    std::size_t handled{0};
+    std::size_t handled_count{0};
     std::deque<AbandonedEvent> events{};  ///< They follow the handled ones.
     bool has_progress{false};             ///< A progress answer has come since reset_progress().
 
@@ -110,7 +110,7 @@ class OpenCalls {
   const std::size_t concurrency_;
   mutable std::mutex mutex_;
   mutable std::condition_variable changed_;
-  std::uint64_t version_{0};
+  std::uint64_t change_count_{0};
   Id last_id_{0};
   Calls calls_;
   std::deque<LateOutcome> late_outcomes_;  ///< The oldest is the first.

@@ -46,16 +46,16 @@ bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
   const std::optional<CallAnswer> answer = service_.calls.answer_to(id_);
   if (answer) end_handled_deliveries(*answer, window);
   const bool is_interrupted = is_delivery_interrupted();
-  if (is_interrupted && cancel_reason_ != CancelReason::no)
+  if (is_interrupted && cancel_reason_ != CancelReason::none)
     deadline_ = std::min<Clock::time_point>(deadline_, now + kCancelAnswerTimeoutAtStop);
   else if (answer && cancel_reason_ == CancelReason::timed_out)  // The handler may yet succeed.
     deadline_ = std::max<Clock::time_point>(deadline_, started_at_ + time_budget_);
 
-  if ((answer && answer->is_final) || (cancel_reason_ != CancelReason::no && now >= deadline_)) {
+  if ((answer && answer->is_final) || (cancel_reason_ != CancelReason::none && now >= deadline_)) {
     finish(answer, window);
     return true;
   }
-  if (cancel_reason_ == CancelReason::no && (now >= deadline_ || is_interrupted)) {
+  if (cancel_reason_ == CancelReason::none && (now >= deadline_ || is_interrupted)) {
     cancel(now >= deadline_ ? CancelReason::timed_out : CancelReason::relay_stopping, now);
   } else if (may_recall_unstarted_events() && now >= started_at_ + kSlowCallThreshold) {
     has_recalled_unstarted_ = true;
@@ -68,9 +68,9 @@ bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
 /// follows the handled ones may still run, so those behind it go back to the window.
 void SentCall::end_handled_deliveries(const CallAnswer& answer, IWindow& window) {
   const std::size_t succeeded =
-      std::min(answer.handled - std::min(answer.handled, handled_events_), deliveries_.size());
+      std::min(answer.handled_count - std::min(answer.handled_count, handled_count_), deliveries_.size());
   put_back_all_but(succeeded + 1, window);
-  for (std::size_t count = 0; count < succeeded; ++count, ++handled_events_, deliveries_.pop_front())
+  for (std::size_t count = 0; count < succeeded; ++count, ++handled_count_, deliveries_.pop_front())
     window.end(*deliveries_.front(), service_.calls.next_success_outcome());
 }
 
@@ -90,7 +90,7 @@ void SentCall::finish(const std::optional<CallAnswer>& answer, IWindow& window) 
   } else {
     std::deque<AbandonedEvent> events;
     for (const BegunEvent* delivery : deliveries_) events.emplace_back(*delivery->event);
-    service_.calls.abandon(id_, handled_events_, std::move(events));
+    service_.calls.abandon(id_, handled_count_, std::move(events));
   }
   std::optional<Outcome> failure = failure_of(answer);
   // The followers must wait again before the failure is told, so that the window holds them back.
@@ -105,7 +105,7 @@ void SentCall::put_back_all_but(std::size_t kept, IWindow& window) {
 
 /// Returns the outcome of the first event that was not handled, or nullopt if the service has not begun it.
 std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& answer) const {
-  if (answer && answer->is_final && (cancel_reason_ == CancelReason::no || !answer->failure)) return answer->failure;
+  if (answer && answer->is_final && (cancel_reason_ == CancelReason::none || !answer->failure)) return answer->failure;
   if (cancel_reason_ == CancelReason::relay_stopping)
     return Outcome::not_attempted("the relay stopped before the handler ended");
   if (answer) {
@@ -119,8 +119,8 @@ std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& ans
 }
 
 void SentCall::abandon() {
-  if (cancel_reason_ == CancelReason::no) service_.pipes.write(cancel_message(id_));
-  service_.calls.abandon(id_, handled_events_, {});
+  if (cancel_reason_ == CancelReason::none) service_.pipes.write(cancel_message(id_));
+  service_.calls.abandon(id_, handled_count_, {});
 }
 
 }  // namespace waybill::transports

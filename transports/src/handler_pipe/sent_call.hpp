@@ -33,11 +33,11 @@ class SentCall {
   /// Returns when process_answers() has something to do, even if the service says nothing.
   [[nodiscard]] Clock::time_point next_action_time() const;
   /// Returns how many of its events are known to have succeeded.
-  [[nodiscard]] std::size_t handled() const noexcept { return handled_events_; }
+  [[nodiscard]] std::size_t handled_count() const noexcept { return handled_count_; }
   [[nodiscard]] Clock::time_point started_at() const noexcept { return started_at_; }
 
  private:
-  enum class CancelReason { no, timed_out, relay_stopping };
+  enum class CancelReason { none, timed_out, relay_stopping };
 
   void end_handled_deliveries(const CallAnswer& answer, IWindow& window);
   void cancel(CancelReason why, Clock::time_point now);
@@ -51,12 +51,12 @@ class SentCall {
   LinkedService service_;
   OpenCalls::Id id_;
   std::deque<BegunEvent*> deliveries_;  ///< These are under way. They follow the handled ones.
-  std::size_t handled_events_{0};
+  std::size_t handled_count_{0};
   Duration time_budget_;
   Clock::time_point started_at_;
   Clock::time_point deadline_;  ///< At this time the call is cancelled or, if it was, abandoned.
   bool has_recalled_unstarted_{false};
-  CancelReason cancel_reason_{CancelReason::no};
+  CancelReason cancel_reason_{CancelReason::none};
 };
 
 }  // namespace waybill::transports

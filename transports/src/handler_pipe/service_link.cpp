@@ -80,12 +80,12 @@ void read_service_messages(LinkedService service, const ServiceListener& listene
     while (const std::optional<std::string> line = service.pipes.read_line()) {
       const ServiceMessage message{*line};
       if (const std::string kind = message.text("kind"); kind == "done" || kind == "progress")
-        service.calls.record(message.number<OpenCalls::Id>("call"), parse_call_answer(message, kind == "done"));
+        service.calls.record_answer(message.number<OpenCalls::Id>("call"), parse_call_answer(message, kind == "done"));
       else
         listener.on_request(kind);
     }
   } catch (const std::exception& error) {
-    listener.on_end(error.what(), service.calls.end(error.what()));
+    listener.on_end(error.what(), service.calls.shut_down(error.what()));
   }
 }
 

@@ -57,12 +57,12 @@ class ServiceTransport final : public ITransport, private ISender {
   void advance(IWindow& window, Duration wait) override {
     // The version counts the changes of OpenCalls. It is read first, so that an answer which arrives before the wait
     // begins still ends that wait.
-    const std::uint64_t seen = service_.calls.version();
+    const std::uint64_t seen = service_.calls.change_count();
     const bool has_ended_some = process_answers(window);
     const bool waits_for_room = begin_calls(window);
     if (!has_ended_some && (waits_for_room || !sent_calls_.empty())) await_and_process_answers(window, seen, wait);
     while (!sent_calls_.empty() && is_delivery_interrupted()) {
-      const std::uint64_t latest = service_.calls.version();
+      const std::uint64_t latest = service_.calls.change_count();
       if (!process_answers(window)) await_and_process_answers(window, latest, kInterruptLook);
     }
   }
@@ -88,10 +88,10 @@ class ServiceTransport final : public ITransport, private ISender {
     const Clock::time_point now = Clock::now();
     bool has_ended_some = false;
     for (auto call = sent_calls_.begin(); call != sent_calls_.end();) {
-      const std::size_t before = call->handled();
+      const std::size_t before = call->handled_count();
       const bool is_over = call->process_answers(window, now);
-      has_ended_some = has_ended_some || is_over || call->handled() > before;
-      if (is_over) adapt_call_size(call->handled(), now - call->started_at() < kCallTimeSlice);
+      has_ended_some = has_ended_some || is_over || call->handled_count() > before;
+      if (is_over) adapt_call_size(call->handled_count(), now - call->started_at() < kCallTimeSlice);
       call = is_over ? sent_calls_.erase(call) : std::next(call);
     }
     return has_ended_some;
@@ -105,7 +105,7 @@ class ServiceTransport final : public ITransport, private ISender {
   /// Opens a call for each free slot, fills the calls with ready events, and sends them. Returns whether an event is
   /// ready, and waits only because abandoned calls or other workers have the slots.
   bool begin_calls(IWindow& window) {
-    if (const std::string outage = service_.calls.outage(); !outage.empty()) {
+    if (const std::string outage = service_.calls.outage_reason(); !outage.empty()) {
       end_all_as_unavailable(window, outage);
       return false;
     }
@@ -145,7 +145,7 @@ class ServiceTransport final : public ITransport, private ISender {
   bool try_add_event(UnsentCall& draft, IWindow& window) {
     if (draft.deliveries.size() >= events_per_call_ || draft.message.size() >= kCallSizeThresholdBytes) return false;
     if (BegunEvent* follower = window.begin_follower(*draft.deliveries.back())) {
-      if (!add(*follower, draft)) return true;
+      if (!add_event_or_get_outcome(*follower, draft)) return true;
       window.put_back(*follower);  // It gets its outcome only when its own turn has come.
     }
     return add_next_ready_event(draft, window);
@@ -155,7 +155,7 @@ class ServiceTransport final : public ITransport, private ISender {
   /// window has no such event.
   bool add_next_ready_event(UnsentCall& draft, IWindow& window) {
     while (BegunEvent* next = window.begin_next()) {
-      std::optional<Outcome> outcome = add(*next, draft);
+      std::optional<Outcome> outcome = add_event_or_get_outcome(*next, draft);
       if (!outcome) return true;
       service_.calls.forget_late_outcome(*next->event);
       window.end(*next, std::move(*outcome));
@@ -165,7 +165,7 @@ class ServiceTransport final : public ITransport, private ISender {
 
   /// Adds the event to the draft and returns nullopt. If the event is not to be given to a handler, it returns the
   /// event's outcome instead: its type has no handler, an abandoned call has or had it, or it can't be encoded.
-  std::optional<Outcome> add(BegunEvent& delivery, UnsentCall& draft) const {
+  std::optional<Outcome> add_event_or_get_outcome(BegunEvent& delivery, UnsentCall& draft) const {
     const Event& event = *delivery.event;
     const std::set<std::string>& types = service_.handlers.types;
     // The relay asks the store only for types that have a handler, but a store may ignore that filter.

@@ -35,7 +35,7 @@ void HttpSender::fill_slots(IWindow& window) {
   while (!free_slots_.empty() && !starts_no_new_requests_) {
     BegunEvent* const delivery = window.begin_next();
     if (delivery == nullptr) return;
-    start(window, *delivery);
+    start_request(window, *delivery);
   }
 }
 
@@ -57,7 +57,7 @@ void HttpSender::abandon() noexcept {
   std::iota(free_slots_.begin(), free_slots_.end(), std::size_t{0});
 }
 
-void HttpSender::start(IWindow& window, BegunEvent& delivery) {
+void HttpSender::start_request(IWindow& window, BegunEvent& delivery) {
   using std::chrono::milliseconds;
   const milliseconds limit = std::max(milliseconds{1}, std::min(std::chrono::floor<milliseconds>(delivery.budget),
                                                                 std::chrono::ceil<milliseconds>(options_.timeout)));

@@ -33,7 +33,7 @@ class HttpSender final : public ITransport, public ISender {
  private:
   void fill_slots(IWindow& window);
   void await_answer(IWindow& window, Duration wait);
-  void start(IWindow& window, BegunEvent& delivery);
+  void start_request(IWindow& window, BegunEvent& delivery);
   void end_delivery_with_response(IWindow& window, const Ended& ended);
 
   HttpOptions options_;

@@ -41,7 +41,7 @@ bool header_name_matches_any(std::string_view globs, std::string_view line) {
 }
 
 struct ReservedHeaders {
-  std::string_view globs;
+  std::string_view name_globs;
   const char* why;
 };
 
@@ -99,7 +99,7 @@ OwnHeaders::OwnHeaders(const HttpOptions& options) {
     // ` with {topic}, and the part `!` without one.
     std::vector<TextAndPlaceholder>& parts = lines_.emplace_back(1);
     while (!line.empty()) {
-      const HttpPlaceholder* field = parts.back().field = placeholder_at(line);
+      const HttpPlaceholder* field = parts.back().placeholder = placeholder_at(line);
       if (field == nullptr) parts.back().text += line.front();
       if (field != nullptr) parts.emplace_back();
       line.remove_prefix(field == nullptr ? 1 : field->name.size());
@@ -116,7 +116,7 @@ void OwnHeaders::fill(const Event& event, std::vector<std::string>& lines) const
     std::string& line = lines.emplace_back();  // libcurl leaves it out if its value stays empty
     for (const TextAndPlaceholder& part : parts) {
       line += part.text;
-      if (part.field != nullptr) percent_encode(part.field->value(event), kInHeader, line);
+      if (part.placeholder != nullptr) percent_encode(part.placeholder->value(event), kInHeader, line);
     }
   }
 }
@@ -138,7 +138,7 @@ bool is_fixed_attribute(std::string_view name) {
 
 std::string conflict_of_header(std::string_view line) {
   for (const ReservedHeaders& owned : kTransportSetHeaders)
-    if (header_name_matches_any(owned.globs, line)) return header_name_of(line) + " is " + owned.why;
+    if (header_name_matches_any(owned.name_globs, line)) return header_name_of(line) + " is " + owned.why;
   const bool is_attribute =
       header_name_matches_any("ce-* ", line) && is_fixed_attribute(lowercase_header_name_of(line).substr(3));
   return is_attribute ? header_name_of(line) + " is an attribute of the event" : "";

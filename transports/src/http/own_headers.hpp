@@ -27,7 +27,7 @@ class OwnHeaders {
  private:
   struct TextAndPlaceholder {
     std::string text;
-    const HttpPlaceholder* field{nullptr};  ///< If it is set, its value follows the text.
+    const HttpPlaceholder* placeholder{nullptr};  ///< If it is set, its value follows the text.
   };
   std::vector<std::vector<TextAndPlaceholder>> lines_;
   bool is_fixed_{true};

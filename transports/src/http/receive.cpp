@@ -21,7 +21,7 @@ using StringMap = std::map<std::string, std::string>;
 constexpr std::size_t kMaxEventNumberCharacters = 64;
 constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max();
 
-[[noreturn]] void malformed(const std::string& what) { throw RefusedRequest(Reason::malformed, what); }
+[[noreturn]] void throw_malformed(const std::string& what) { throw RefusedRequest(Reason::malformed, what); }
 
 std::optional<std::string> find_value(const StringMap& texts, const std::string& name) {
   const auto found = texts.find(name);
@@ -56,10 +56,10 @@ void verify(const StringMap& headers, std::string_view body, const ReceiveOption
 /// Builds an event from its CloudEvents attributes. The event number is the extension attribute `waybillno` if there is
 /// one, and otherwise the `id`. A number that is too long is replaced by its digest.
 WebhookEvent event_of(StringMap attributes, std::string content_type, std::string body) {
-  if (nonempty_value_or(attributes, "specversion") != "1.0") malformed("the attribute specversion must be 1.0");
+  if (nonempty_value_or(attributes, "specversion") != "1.0") throw_malformed("the attribute specversion must be 1.0");
   for (const std::string name : {"id", "source", "type"})
     if (nonempty_value_or(attributes, name).empty())
-      malformed("the attribute " + name + " is required and must not be empty");
+      throw_malformed("the attribute " + name + " is required and must not be empty");
   const std::string number = nonempty_value_or(attributes, "waybillno", attributes["id"]);
   attributes.erase("datacontenttype");
   WebhookEvent event{.event_no = utf8_length(number).value_or(kUnlimited) > kMaxEventNumberCharacters
@@ -79,7 +79,7 @@ WebhookEvent event_of(StringMap attributes, std::string content_type, std::strin
 
 std::string decoded_header(std::string_view header) {
   std::optional<std::string> value = detail::attribute_of_header(header);
-  if (!value || !utf8_length(*value)) malformed("a ce- header or webhook-id is not percent-encoded UTF-8");
+  if (!value || !utf8_length(*value)) throw_malformed("a ce- header or webhook-id is not percent-encoded UTF-8");
   return std::move(*value);
 }
 
@@ -94,7 +94,7 @@ WebhookEvent parse_binary_mode_event(const StringMap& headers, std::string_view 
   // The signature does not cover ce-id, so a request that is sent again could carry any.
   event.event_no = decoded_header(nonempty_value_or(headers, "webhook-id"));
   if (utf8_length(event.event_no) > kMaxEventNumberCharacters)
-    malformed("webhook-id is too long for an event number; a batch needs its own Content-Type");
+    throw_malformed("webhook-id is too long for an event number; a batch needs its own Content-Type");
   return event;
 }
 
@@ -103,7 +103,7 @@ std::string unquoted_if_string(std::string_view json) {
 }
 
 WebhookEvent parse_structured_event(std::string_view object) {
-  if (!detail::trim(object).starts_with('{')) malformed("an event is not a JSON object");
+  if (!detail::trim(object).starts_with('{')) throw_malformed("an event is not a JSON object");
   StringMap attributes;
   std::string_view data;
   std::string_view encoded = "null";
@@ -120,7 +120,8 @@ WebhookEvent parse_structured_event(std::string_view object) {
       nonempty_value_or(attributes, "datacontenttype", has_bytes ? "application/octet-stream" : "application/json");
   if (has_bytes) {
     std::optional<std::string> bytes = encoded.starts_with('"') ? base64_decode(json_unquote(encoded)) : std::nullopt;
-    if (!bytes || !(data.empty() || data == "null")) malformed("data_base64 is not base64, or has data beside it");
+    if (!bytes || !(data.empty() || data == "null"))
+      throw_malformed("data_base64 is not base64, or has data beside it");
     return event_of(std::move(attributes), std::move(type), std::move(*bytes));
   }
   const std::string kind = media_type(type);
@@ -133,10 +134,10 @@ std::vector<WebhookEvent> parse_request_events(const StringMap& headers, std::st
   if (!mode.starts_with("application/cloudevents")) return {parse_binary_mode_event(headers, body, is_verified)};
   const bool is_batch = mode == "application/cloudevents-batch+json";
   if (!is_batch && mode != "application/cloudevents+json")
-    malformed("of the formats of CloudEvents, only JSON is supported");
-  if (!utf8_length(body) || json_fault(body)) malformed("the body is not JSON in UTF-8");
+    throw_malformed("of the formats of CloudEvents, only JSON is supported");
+  if (!utf8_length(body) || json_fault(body)) throw_malformed("the body is not JSON in UTF-8");
   if (!is_batch) return {parse_structured_event(body)};
-  if (!detail::trim(body).starts_with('[')) malformed("a batch is not a JSON array");
+  if (!detail::trim(body).starts_with('[')) throw_malformed("a batch is not a JSON array");
   std::vector<WebhookEvent> events;
   for (const std::string_view object : split_array(body, kUnlimited)) events.push_back(parse_structured_event(object));
   return events;

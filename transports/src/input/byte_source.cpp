@@ -22,7 +22,7 @@ std::string_view MemorySource::read() {
   return piece;
 }
 
-bool Window::fill(std::size_t at) {
+bool Window::read_until_buffered(std::size_t at) {
   while (unconsumed_begin_ + at >= buffer_.size()) {
     const std::string_view piece = source_.read();
     if (piece.empty()) return false;

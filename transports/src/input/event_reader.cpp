@@ -109,20 +109,21 @@ bool starts_or_ends_with_space(std::string_view text) {
 EventReader::EventReader(ISource& source, ReadOptions options)
     : options_(std::move(options)), raw_input_(source), last_was_cloudevent_(options_.format == Format::cloudevents) {
   if (!options_.live) {
-    if (decoded_input_->holds(kGzipMark)) read_through(inflating(*decoded_input_, Wrapper::gzip, inflate_bytes_left_));
-    if (auto decoded = decoding(*decoded_input_, options_.encoding)) read_through(std::move(decoded));
+    if (decoded_input_->holds(kGzipMark))
+      add_decoding_stage(inflating(*decoded_input_, Wrapper::gzip, inflate_bytes_left_));
+    if (auto decoded = decoding(*decoded_input_, options_.encoding)) add_decoding_stage(std::move(decoded));
     framing_ = table_framing(*decoded_input_, options_);
-    is_plain_json_lines_ = stages_.empty() && !framing_ && !opens_array(*decoded_input_);
+    is_plain_json_lines_ = decoding_stages_.empty() && !framing_ && !opens_array(*decoded_input_);
   }
   if (!framing_) framing_ = json_framing(*decoded_input_, options_);
 }
 
 /// Appends a stage to the pipeline. From now on `decoded_input_` is a lookahead buffer over that stage's output.
-void EventReader::read_through(std::unique_ptr<ISource> stage) {
+void EventReader::add_decoding_stage(std::unique_ptr<ISource> stage) {
   auto window = std::make_unique<Window>(*stage);
   decoded_input_ = window.get();
-  stages_.push_back(std::move(stage));
-  stages_.push_back(std::move(window));
+  decoding_stages_.push_back(std::move(stage));
+  decoding_stages_.push_back(std::move(window));
 }
 
 std::optional<Record> EventReader::next_record() {
@@ -166,7 +167,7 @@ void EventReader::parse(Record& record, Item& item) {
 
 /// Warns of values that are valid but probably not meant. With `decode_payload`, it also replaces a payload that is a
 /// string with JSON in it by that JSON.
-void EventReader::inspect(Item& item, Warnings& warnings) const {
+void EventReader::lint_and_decode_payload(Item& item, Warnings& warnings) const {
   const NewEvent& event = item.checked ? item.checked->get() : item.event;
   for (const FieldLimit& field : field_limits())
     if (starts_or_ends_with_space(field.get(event)) && field.column != "remark")
@@ -193,7 +194,7 @@ std::optional<Item> EventReader::next() {
   try {
     parse(*record, *item);
     item->is_cloudevent = last_was_cloudevent_;
-    inspect(*item, record->warnings);
+    lint_and_decode_payload(*item, record->warnings);
   } catch (const InvalidEvent& error) {
     item->refusal = error.what();
     scrape_aggregate(record->text, item->event);

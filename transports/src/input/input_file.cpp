@@ -87,7 +87,7 @@ void InputFile::read_head() {
 }
 
 /// Copies the whole pipe to a temporary file, and continues with that file.
-void InputFile::spool() {
+void InputFile::spool_to_temporary_file() {
   const std::string failure =
       "can't keep the piped input in " + detail::temporary_folder() + " (set TMPDIR, or name a file)";
   File copy{detail::open_temporary_stream()};
@@ -114,7 +114,7 @@ std::unique_ptr<EventReader> InputFile::events(ReadOptions options) {
   if (rewind_offset_ < 0) {
     read_head();
     options.live = !is_at_eof_ && starts_as_json_lines(buffered_start_, options);
-    if (!is_at_eof_ && !options.live) spool();
+    if (!is_at_eof_ && !options.live) spool_to_temporary_file();
   }
   if (!options.live) {
     EventReader{source, options}.check();

@@ -33,7 +33,7 @@ class JsonFraming final : public IFraming {
         current_array_place_.reset();
         text_.drop(1);
       } else if (current_array_place_) {
-        return element({text_.line(), ++current_array_place_->element});
+        return read_array_element({text_.line(), ++current_array_place_->element});
       } else if (first == '[' && bracket_opens_array()) {
         current_array_place_ = Place{text_.line()};
         ++top_level_items_;
@@ -197,7 +197,7 @@ class JsonFraming final : public IFraming {
   }
 
   /// Reads an array's element, up to its closing bracket or the next comma. One that is too long is skipped, not kept.
-  Record element(Place place) {
+  Record read_array_element(Place place) {
     const std::uint64_t begin = text_.offset();
     std::size_t depth = 0;
     std::size_t at = 0;

@@ -21,7 +21,7 @@ namespace waybill::input {
 namespace {
 
 using CellKind = EventColumn::Kind;
-using Quotes = RowParser::Quotes;
+using QuoteMode = RowParser::QuoteMode;
 
 constexpr std::size_t kMaxLinesBeforeHeader = 50;
 constexpr std::string_view kSqlNull = "\\N";
@@ -72,9 +72,12 @@ bool opens_json(std::string_view cell) { return cell.starts_with('{') || cell.st
 class TableFraming final : public IFraming {
  public:
   TableFraming(Window& text, const ReadOptions& options, char separator)
-      : text_(text), max_record_bytes_(options.max_record), separator_(separator), backslash_(options.backslash) {
-    if (separator == ',' || separator == ';') quotes_ = Quotes::enclose_cells;
-    if (separator != '\t' && backslash_ == Backslash::unknown) backslash_ = Backslash::text;
+      : text_(text),
+        max_record_bytes_(options.max_record),
+        separator_(separator),
+        backslash_meaning_(options.backslash) {
+    if (separator == ',' || separator == ';') quote_mode_ = QuoteMode::enclose_cells;
+    if (separator != '\t' && backslash_meaning_ == Backslash::unknown) backslash_meaning_ = Backslash::text;
   }
 
   std::optional<Record> next() override {
@@ -88,7 +91,7 @@ class TableFraming final : public IFraming {
       read_row();
       // A later row can be a header too, as in files that were concatenated, but it must name more columns than
       // the first one.
-      if (!header_columns_.empty() && !is_header(cells_, 4)) return record();
+      if (!header_columns_.empty() && !is_header(cells_, 4)) return make_record();
       read_header();
     }
     return std::nullopt;
@@ -105,27 +108,27 @@ class TableFraming final : public IFraming {
     return line;
   }
 
-  /// Sets `quotes_` if this row shows whether quotes enclose cells. Spreadsheets quote tab-separated cells and
+  /// Sets `quote_mode_` if this row shows whether quotes enclose cells. Spreadsheets quote tab-separated cells and
   /// databases do not, and a cell of JSON tells them apart: `"{""a"":1}"` is quoted, and `{"a":1}` is not.
   void detect_quoting(std::string_view line) {
-    const Cells cells = cells_of(line, separator_, Quotes::are_literal);
-    for (std::size_t at = 0; at < std::min(cells.size(), header_columns_.size()) && !quotes_; ++at) {
+    const Cells cells = cells_of(line, separator_, QuoteMode::are_literal);
+    for (std::size_t at = 0; at < std::min(cells.size(), header_columns_.size()) && !quote_mode_; ++at) {
       const std::string& cell = cells[at];
       if (cell.find('"') == std::string::npos) continue;
       const bool is_quoted = cell.starts_with('"');
       if (header_columns_[at].kind != CellKind::json) {
         if (is_quoted && !cell.ends_with('"')) return;  // it may hold a separator, which would shift the others
       } else if (cell.starts_with("\"\"\"") || (is_quoted && opens_json(cell.substr(1)))) {
-        quotes_ = Quotes::enclose_cells;
+        quote_mode_ = QuoteMode::enclose_cells;
       } else if (!is_quoted || (cell.size() > 2 && json_fault(cell.substr(1, cell.size() - 2)))) {
-        quotes_ = Quotes::are_literal;
+        quote_mode_ = QuoteMode::are_literal;
       }
     }
   }
 
   void read_row() {
-    if (!quotes_) detect_quoting(line_at(0));
-    RowParser parser{separator_, quotes_.value_or(Quotes::enclose_cells)};
+    if (!quote_mode_) detect_quoting(line_at(0));
+    RowParser parser{separator_, quote_mode_.value_or(QuoteMode::enclose_cells)};
     std::size_t at = 0;
     for (auto state = RowParser::State::in_quoted_cell; state != RowParser::State::complete; ++at) {
       if (state == RowParser::State::malformed || !text_.has(at))
@@ -195,7 +198,7 @@ class TableFraming final : public IFraming {
 
   /// Infers from this row what a backslash means, or returns `unknown` if it has none. Throws if both readings fit.
   [[nodiscard]] Backslash detect_backslash_meaning() const {
-    if (quotes_ == Quotes::enclose_cells) return Backslash::text;
+    if (quote_mode_ == QuoteMode::enclose_cells) return Backslash::text;
     if (row_text_.find('\\') == std::string_view::npos) return Backslash::unknown;
     for (std::size_t at = 0; at < std::min(cells_.size(), header_columns_.size()); ++at) {
       if (cells_[at] == kSqlNull) return Backslash::escape;
@@ -215,7 +218,7 @@ class TableFraming final : public IFraming {
   /// them in quotes. In a time column they do even then.
   [[nodiscard]] bool is_null(const HeaderColumn& heading, const std::string& cell) const {
     if (cell.empty()) return true;
-    if (cell == kSqlNull && backslash_ == Backslash::escape) return true;
+    if (cell == kSqlNull && backslash_meaning_ == Backslash::escape) return true;
     if (heading.required || (cell != "NULL" && cell != kSqlNull)) return false;
     return heading.kind == CellKind::time || row_text_.find('"' + cell + '"') == std::string_view::npos;
   }
@@ -259,9 +262,9 @@ class TableFraming final : public IFraming {
     return false;
   }
 
-  Record record() {
+  Record make_record() {
     Record record{{row_line_number_}};
-    if (backslash_ == Backslash::unknown) backslash_ = detect_backslash_meaning();
+    if (backslash_meaning_ == Backslash::unknown) backslash_meaning_ = detect_backslash_meaning();
     record.warnings = std::exchange(header_warnings_, {});
     if (!is_header_padded_ && is_row_padded_with_spaces())
       record.warnings.emplace_back("blanks around a cell are dropped; quotes keep them");
@@ -272,7 +275,7 @@ class TableFraming final : public IFraming {
       const std::string& cell = cells_[at];
       if (header_columns_[at].key.empty() || is_null(header_columns_[at], cell)) continue;
       add_cell(header_columns_[at],
-               backslash_ == Backslash::escape ? without_backslash_escapes(cell).value_or(cell) : cell, record);
+               backslash_meaning_ == Backslash::escape ? without_backslash_escapes(cell).value_or(cell) : cell, record);
     }
     if (has_cells_beyond_header())
       record.fault = "more cells than the header has; put a cell that holds the separator in quotes";
@@ -283,8 +286,8 @@ class TableFraming final : public IFraming {
   Window& text_;
   std::size_t max_record_bytes_;
   char separator_;
-  Backslash backslash_;
-  std::optional<Quotes> quotes_;  ///< nullopt: no row has shown it yet
+  Backslash backslash_meaning_;
+  std::optional<QuoteMode> quote_mode_;  ///< nullopt: no row has shown it yet
   std::vector<HeaderColumn> header_columns_;
   bool is_header_padded_{false};
   std::size_t unknown_column_count_{0};
@@ -309,7 +312,7 @@ std::unique_ptr<IFraming> table_framing(Window& text, const ReadOptions& options
     if (folded(line).starts_with("ideventnostatusfailed"))
       throw FormError("the input is the table of waybill list, which has no payloads; export with waybill list --json");
     for (const char separator : {',', ';', '\t', '|'}) {
-      if (!is_header(cells_of(line, separator, Quotes::enclose_cells), 2)) continue;
+      if (!is_header(cells_of(line, separator, QuoteMode::enclose_cells), 2)) continue;
       text.drop(at);
       return std::make_unique<TableFraming>(text, options, separator);
     }

@@ -11,10 +11,10 @@ constexpr std::size_t kMaxCellsPerRow = 16'384;  // as a sheet of Excel
 
 }  // namespace
 
-RowParser::RowParser(char separator, Quotes quotes) {
+RowParser::RowParser(char separator, QuoteMode quotes) {
   csv_init(&parser_, CSV_REPALL_NL);
   csv_set_delim(&parser_, static_cast<unsigned char>(separator));
-  if (quotes == Quotes::are_literal) csv_set_quote(&parser_, 0xFF);  // no byte of UTF-8
+  if (quotes == QuoteMode::are_literal) csv_set_quote(&parser_, 0xFF);  // no byte of UTF-8
 }
 
 RowParser::~RowParser() { csv_free(&parser_); }
@@ -48,7 +48,7 @@ RowParser::State RowParser::feed(std::string_view line, char ending) {
   return is_row_complete_ ? State::complete : State::in_quoted_cell;
 }
 
-Cells cells_of(std::string_view line, char separator, RowParser::Quotes quotes) {
+Cells cells_of(std::string_view line, char separator, RowParser::QuoteMode quotes) {
   RowParser row{separator, quotes};
   row.feed(line, '\n');
   return row.take_cells();

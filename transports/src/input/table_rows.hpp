@@ -16,11 +16,11 @@ using Cells = std::vector<std::string>;
 /// One row, fed line by line. Blanks outside of quotes are no part of a cell.
 class RowParser {
  public:
-  enum class Quotes { enclose_cells, are_literal };
+  enum class QuoteMode { enclose_cells, are_literal };
   /// `in_quoted_cell`: a quoted cell goes on in the next line.
   enum class State { complete, in_quoted_cell, malformed };
 
-  RowParser(char separator, Quotes quotes);
+  RowParser(char separator, QuoteMode quotes);
   ~RowParser();
   RowParser(const RowParser&) = delete;
   RowParser& operator=(const RowParser&) = delete;
@@ -40,7 +40,7 @@ class RowParser {
 };
 
 /// Returns the cells that are complete within the line.
-[[nodiscard]] Cells cells_of(std::string_view line, char separator, RowParser::Quotes quotes);
+[[nodiscard]] Cells cells_of(std::string_view line, char separator, RowParser::QuoteMode quotes);
 /// Undoes the escapes of mysql, PostgreSQL's COPY and jq's @tsv; nullopt when a backslash begins none of them.
 [[nodiscard]] std::optional<std::string> without_backslash_escapes(std::string_view cell);
 

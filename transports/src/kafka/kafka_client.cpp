@@ -54,7 +54,7 @@ void KafkaClient::validate_settings(rd_kafka_type_t type, const Settings& settin
   throw ConfigError(std::string{"librdkafka refuses a setting: "} + error.what());
 }
 
-KafkaOwned<rd_kafka_conf_t> KafkaClient::configuration(const KafkaProperties& own) {
+KafkaOwned<rd_kafka_conf_t> KafkaClient::make_configuration(const KafkaProperties& own) {
   KafkaOwned<rd_kafka_conf_t> conf{api_.rd_kafka_conf_new(), api_.rd_kafka_conf_destroy};
   std::string hosts;
   for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();

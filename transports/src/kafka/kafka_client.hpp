@@ -28,7 +28,7 @@ class KafkaClient {
   ~KafkaClient();
 
   /// Returns a configuration with the addresses, TLS and login of the settings, and what the URL passes on.
-  [[nodiscard]] KafkaOwned<rd_kafka_conf_t> configuration(const KafkaProperties& own);
+  [[nodiscard]] KafkaOwned<rd_kafka_conf_t> make_configuration(const KafkaProperties& own);
   static void set(rd_kafka_conf_t* conf, const KafkaProperties& properties);
   [[nodiscard]] std::string property(const rd_kafka_conf_t* conf, const char* name) const;
   /// Returns when a broker has answered. Throws TransportError.

@@ -5,10 +5,10 @@
 // The group's offsets take precedence, so that members share them and an operator can reset them. The checkpoint in the
 // store is the fallback where the group has none, because they have expired or were deleted with their topic.
 //
-// Each assigned partition has a PartitionReader, whose place() is the offset after the last acknowledged record, with
-// the identity of that record. Fetching starts at that record, so that the reader can detect a "loss": records that
-// retention or a recreated topic has removed unread. Whatever casts doubt on the places, such as a rebalance, clears
-// `is_fetching_`, and the next receive() then restarts all partitions with begin().
+// Each assigned partition has a PartitionReader, whose acknowledged_position() is the offset after the last
+// acknowledged record, with the identity of that record. Fetching starts at that record, so that the reader can detect
+// a "loss": records that retention or a recreated topic has removed unread. Whatever casts doubt on the places, such as
+// a rebalance, clears `is_fetching_`, and the next receive() then restarts all partitions with begin().
 
 #include <algorithm>
 #include <array>
@@ -76,7 +76,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     commit();
     // When all brokers are down the library tries for ever, and says nothing.
     if (std::exchange(were_all_brokers_down_, false) || next_metadata_refresh_.has_expired()) refresh_metadata();
-    if (has_assignment_ && must_restart_fetching()) begin();
+    if (has_assignment_ && must_restart_fetching()) restart_fetching();
     std::vector<Message> messages = poll(wait);
     throw_if_fatally_failed();
     if (!messages.empty()) detect_deleted_group_offsets();
@@ -126,8 +126,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     for (const auto& one : readers_) {
       const std::string& topic = one.first.first;
       const bool late = stall_warning_deadline_.has_expired() && expects_more_records(one);
-      if (topic == last_topic || topic_errors_.contains(topic) || (one.second.trouble.empty() && !late)) continue;
-      add(one.second.name() + ": " + (late ? leader_timeout_text() : one.second.trouble));
+      if (topic == last_topic || topic_errors_.contains(topic) || (one.second.stall_reason.empty() && !late)) continue;
+      add(one.second.name() + ": " + (late ? leader_timeout_text() : one.second.stall_reason));
       last_topic = topic;
     }
     if (!has_assignment_ && stall_warning_deadline_.has_expired() && !are_all_topics_missing())
@@ -142,11 +142,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (!has_assignment_ || !partitions_without_reader_.empty()) return std::nullopt;
     std::uint64_t waiting = 0;
     for (const auto& [name, reader] : readers_) {
-      if (reader.place().next == PartitionPosition::kOldestOffset) continue;
+      if (reader.acknowledged_position().next_offset == PartitionPosition::kOldestOffset) continue;
       std::int64_t oldest = 0;
       std::int64_t end = 0;
       api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &oldest, &end);
-      if (end > reader.place().next) waiting += static_cast<std::uint64_t>(end - reader.place().next);
+      if (end > reader.acknowledged_position().next_offset)
+        waiting += static_cast<std::uint64_t>(end - reader.acknowledged_position().next_offset);
     }
     return waiting - std::min<std::uint64_t>(waiting, received_positions_.size());
   }
@@ -161,7 +162,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   using State = PartitionReader::State;
 
   rd_kafka_t* connect_and_get_handle() {
-    auto conf = configuration(kafka_consumer_properties(settings_));
+    auto conf = make_configuration(kafka_consumer_properties(settings_));
     api_.rd_kafka_conf_set_rebalance_cb(conf.get(), on_rebalance);
     connect(RD_KAFKA_CONSUMER, std::move(conf));
     return handle_;
@@ -204,7 +205,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   [[nodiscard]] bool expects_more_records(const Readers::value_type& one) const {
-    return !one.second.at_end && one.second.trouble.empty() && has_leader(one.first);
+    return !one.second.at_end && one.second.stall_reason.empty() && has_leader(one.first);
   }
 
   [[nodiscard]] bool must_restart_fetching() const {
@@ -225,11 +226,11 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   /// Starts all partitions together, because with the eager protocol the library can't restart a single one.
-  void begin() {
+  void restart_fetching() {
     if (!partitions_without_reader_.empty()) find_start_positions();
     PartitionList assignment;
     for (auto& [name, reader] : readers_) {
-      const std::int64_t offset = reader.begin();
+      const std::int64_t offset = reader.start_fetch();
       assignment.add(name, offset == PartitionPosition::kOldestOffset ? RD_KAFKA_OFFSET_BEGINNING : offset);
     }
     if (const auto code = assign(assignment.get()))
@@ -313,7 +314,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   void handle_partition_error(PartitionReader& reader, const rd_kafka_message_t& record) const {
     if (record.err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && record.offset >= 0)
       return reader.note_offset_out_of_range(record.offset);
-    reader.trouble = api_.rd_kafka_err2str(record.err);
+    reader.stall_reason = api_.rd_kafka_err2str(record.err);
     // The library repeats a fetch that was forbidden, but it goes on behind records that it can't decode.
     if (record.err != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) reader.fail();
   }
@@ -330,9 +331,10 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     restart_progress_deadlines();
     reader.at_end = is_end;
     if (reader.state() == State::starting)
-      add_loss(reader.verify_first_fetch(record.offset, message.position, [&] { return log_start(one.first); }));
-    if (reader.state() != State::reading || record.offset < reader.place().next) return std::nullopt;
-    reader.trouble.clear();
+      add_loss(reader.verify_first_fetch(record.offset, message.position, [&] { return log_start_offset(one.first); }));
+    if (reader.state() != State::reading || record.offset < reader.acknowledged_position().next_offset)
+      return std::nullopt;
+    reader.stall_reason.clear();
     if (is_end) {
       skip_transaction_markers(one, record.offset);
       return std::nullopt;
@@ -342,9 +344,9 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return message;
   }
 
-  [[nodiscard]] std::optional<std::int64_t> log_start(const TopicPartition& name) const {
+  [[nodiscard]] std::optional<std::int64_t> log_start_offset(const TopicPartition& name) const {
     const PositionsByPartition starts = group_offsets_.start_or_end_positions({name}, false);
-    return starts.empty() ? std::nullopt : std::optional(starts.begin()->second.next);
+    return starts.empty() ? std::nullopt : std::optional(starts.begin()->second.next_offset);
   }
 
   /// The markers of transactions have offsets too. Left unread, they would count as lost when they are removed.
@@ -352,9 +354,9 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     const auto last = std::find_if(received_positions_.rbegin(), received_positions_.rend(),
                                    [&](auto& each) { return each.first == one.first; });
     if (last != received_positions_.rend())
-      last->second.next = std::max(last->second.next, end);
-    else if (end > one.second.place().next)
-      one.second.advance({end, one.second.place().last_read});
+      last->second.next_offset = std::max(last->second.next_offset, end);
+    else if (end > one.second.acknowledged_position().next_offset)
+      one.second.advance({end, one.second.acknowledged_position().last_read});
   }
 
   /// Records a loss. Every partition of a recreated topic reports the same one, so an uncounted loss is kept once.
@@ -369,7 +371,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     next_offset_check_ = Countdown{kRecreationCheckInterval};
     std::vector<TopicPartition> names;
     for (const auto& [name, reader] : readers_)
-      if (reader.committed()) names.push_back(name);
+      if (reader.group_has_offset()) names.push_back(name);
     const PositionsByPartition committed = group_offsets_.committed(names);
     for (const TopicPartition& name : names) {
       if (committed.contains(name)) continue;
@@ -381,9 +383,9 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   void commit() {
     PositionsByPartition to_commit;
     for (auto& [name, reader] : readers_) {
-      partition_positions_[name.first][name.second] = reader.place();
-      if (reader.take_needs_commit() && reader.place().next != PartitionPosition::kOldestOffset)
-        to_commit.emplace(name, reader.place());
+      partition_positions_[name.first][name.second] = reader.acknowledged_position();
+      if (reader.take_needs_commit() && reader.acknowledged_position().next_offset != PartitionPosition::kOldestOffset)
+        to_commit.emplace(name, reader.acknowledged_position());
     }
     for (const TopicPartition& name : group_offsets_.commit(to_commit)) readers_.at(name).confirm_commit();
   }
@@ -406,7 +408,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     // This query is made only for the error that it throws if the group has no coordinator.
     if (!has_assignment_) (void)group_offsets_.committed({has_leader_by_partition_.begin()->first});
     for (auto& one : readers_)
-      if (expects_more_records(one)) one.second.trouble = leader_timeout_text();
+      if (expects_more_records(one)) one.second.stall_reason = leader_timeout_text();
   }
 
   [[nodiscard]] std::string leader_timeout_text() const {

@@ -14,7 +14,7 @@ namespace {
 class KafkaDurabilityChecker final : private KafkaClient {
  public:
   explicit KafkaDurabilityChecker(const Settings& settings) : KafkaClient(settings) {
-    connect(RD_KAFKA_PRODUCER, configuration(kafka_producer_properties(settings_)));
+    connect(RD_KAFKA_PRODUCER, make_configuration(kafka_producer_properties(settings_)));
   }
 
   void examine(DurabilityReport& report) {

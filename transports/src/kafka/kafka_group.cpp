@@ -52,7 +52,8 @@ PositionsByPartition GroupOffsets::committed(const std::vector<TopicPartition>& 
       throw TransportError("can't read the offsets of group '" + group_ + "': " + api_.rd_kafka_err2str(one.err));
     if (one.offset < 0) continue;
     const auto own = PartitionPosition::parse({static_cast<const char*>(one.metadata), one.metadata_size});
-    places[{one.topic, one.partition}] = own && own->next == one.offset ? *own : position_from_bare_offset(one.offset);
+    places[{one.topic, one.partition}] =
+        own && own->next_offset == one.offset ? *own : position_from_bare_offset(one.offset);
   }
   return places;
 }
@@ -64,7 +65,7 @@ std::set<TopicPartition> GroupOffsets::commit(const PositionsByPartition& places
   PartitionList list;
   for (const auto& [name, place] : places) {
     const std::string text = place.text();
-    rd_kafka_topic_partition_t& one = list.add(name, place.next);
+    rd_kafka_topic_partition_t& one = list.add(name, place.next_offset);
     one.metadata = std::memcpy(api_.rd_kafka_mem_malloc(handle_, text.size()), text.data(), text.size());
     one.metadata_size = text.size();
   }

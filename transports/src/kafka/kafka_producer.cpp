@@ -63,14 +63,14 @@ Receipt::Kind receipt_kind_of_kafka_error(rd_kafka_resp_err_t code) {
 /// Holds what the cluster said about a topic when it was last asked.
 struct TopicHealth {
   rd_kafka_resp_err_t error{RD_KAFKA_RESP_ERR_NO_ERROR};
-  std::int32_t partitions{0};
+  std::int32_t partition_count{0};
   std::map<std::int32_t, std::string> partition_errors{};  ///< The map says why each failing partition accepts nothing.
   bool was_just_looked_up{false};                          ///< The topic was looked up since the last collect().
   Countdown creation_deadline{Duration{0}};                ///< Until it is over, the broker may still be creating it.
   bool was_never_looked_up{true};
 
   [[nodiscard]] bool has_writable_partition() const {
-    return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(partition_errors) < partitions;
+    return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(partition_errors) < partition_count;
   }
   [[nodiscard]] bool is_being_created() const {
     return (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) &&
@@ -81,7 +81,7 @@ struct TopicHealth {
 class KafkaProducer final : public IProducer, private KafkaClient {
  public:
   explicit KafkaProducer(const Settings& settings) : KafkaClient(settings) {
-    auto conf = configuration(kafka_producer_properties(settings_));
+    auto conf = make_configuration(kafka_producer_properties(settings_));
     api_.rd_kafka_conf_set_dr_msg_cb(conf.get(), on_delivery_report);
     api_.rd_kafka_conf_set_throttle_cb(conf.get(), on_throttle);
     const std::string partitioner = property(conf.get(), "partitioner");
@@ -102,10 +102,11 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     // minutes that a topic was missing or forbidden.
     TopicHealth& health = topics_[message.topic];
     if (health.was_never_looked_up || (!health.was_just_looked_up && !why_unsendable(health, message).empty())) {
-      if (hold() == Hold::quota) return awaiting_topic_.push_back({tag, &message});  // The broker would not answer.
+      // The broker would not answer.
+      if (hold() == Hold::quota) return messages_awaiting_topic_.push_back({tag, &message});
       refresh_topic_health(message.topic, health);
     }
-    if (health.is_being_created()) return awaiting_topic_.push_back({tag, &message});
+    if (health.is_being_created()) return messages_awaiting_topic_.push_back({tag, &message});
     if (const std::string reason = why_unsendable(health, message); !reason.empty())
       return ready_receipts_.push_back(
           {tag, health.has_writable_partition() ? Receipt::Kind::no_partition : Receipt::Kind::no_topic,
@@ -124,16 +125,16 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    for (TopicHealth* health : std::exchange(queried_topics_, {})) health->was_just_looked_up = false;
-    if (!awaiting_topic_.empty() && next_topic_lookup_.has_expired()) {
-      for (const UnconfirmedMessage& one : std::exchange(awaiting_topic_, {})) send(one.tag, *one.message);
+    for (TopicHealth* health : std::exchange(just_looked_up_topics_, {})) health->was_just_looked_up = false;
+    if (!messages_awaiting_topic_.empty() && next_topic_lookup_.has_expired()) {
+      for (const UnconfirmedMessage& one : std::exchange(messages_awaiting_topic_, {})) send(one.tag, *one.message);
       next_topic_lookup_ = Countdown{kTopicLookupInterval};
     }
     // Flushing ends the lingering: what was sent since the last call goes at once, as one batch a partition. It waits
     // for all reports, so only briefly, or one slow partition would hold up the others.
     const int moment = std::min(10, ceil_milliseconds(wait));
     api_.rd_kafka_flush(handle_, moment);
-    if (ready_receipts_.empty() && !awaiting_topic_.empty()) api_.rd_kafka_poll(handle_, moment);
+    if (ready_receipts_.empty() && !messages_awaiting_topic_.empty()) api_.rd_kafka_poll(handle_, moment);
     const bool stopped = fatal_error() != RD_KAFKA_RESP_ERR_NO_ERROR;
     if (has_gapless_guarantee_error()) collect_last_reports();
     receipts.insert(receipts.end(), std::move_iterator{ready_receipts_.begin()},
@@ -159,7 +160,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   /// that a refusal in one partition repeats nothing in the others. It keeps purging the library's queue, because
   /// records that come back there would stay without a report.
   void collect_last_reports() {
-    for (const UnconfirmedMessage& one : std::exchange(awaiting_topic_, {}))
+    for (const UnconfirmedMessage& one : std::exchange(messages_awaiting_topic_, {}))
       ready_receipts_.push_back({one.tag, Receipt::Kind::again});
     for (const Countdown time{std::min<Duration>(settings_.timeout, kFinalDeliveryReportsWait)}; !time.has_expired();) {
       api_.rd_kafka_purge(handle_, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING);
@@ -183,7 +184,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     if (health.partition_errors.empty()) return {};
     if (message.key.empty()) return health.has_writable_partition() ? "" : health.partition_errors.begin()->second;
     const auto found = health.partition_errors.find(
-        partition_of_(nullptr, message.key.data(), message.key.size(), health.partitions, nullptr, nullptr));
+        partition_of_(nullptr, message.key.data(), message.key.size(), health.partition_count, nullptr, nullptr));
     return found == health.partition_errors.end() ? "" : found->second;
   }
 
@@ -195,13 +196,13 @@ class KafkaProducer final : public IProducer, private KafkaClient {
               .was_just_looked_up = true,
               .creation_deadline = health.creation_deadline,
               .was_never_looked_up = false};
-    queried_topics_.push_back(&health);
+    just_looked_up_topics_.push_back(&health);
     const auto handle = topic_named(name);
     if (!handle) return;
     const auto cluster = metadata(handle.get());
     for (const auto& topic : c_array_span(cluster->topics, cluster->topic_cnt)) {
       health.error = topic.err;
-      health.partitions = topic.partition_cnt;
+      health.partition_count = topic.partition_cnt;
       find_failing_partitions(topic, health);
     }
     if (!was_never_looked_up || health.error == RD_KAFKA_RESP_ERR_NO_ERROR) return;
@@ -293,9 +294,10 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   decltype(KafkaApi::rd_kafka_msg_partitioner_murmur2) partition_of_{api_.rd_kafka_msg_partitioner_murmur2};
   std::vector<Receipt> ready_receipts_;
   std::map<std::string, TopicHealth> topics_;
-  std::vector<TopicHealth*> queried_topics_;
+  std::vector<TopicHealth*> just_looked_up_topics_;
   std::optional<bool> broker_auto_creates_topics_;  ///< The flag is also true if the broker does not say.
-  std::vector<UnconfirmedMessage> awaiting_topic_;  ///< These wait until their topic is created, or can be looked up.
+  /// These wait until their topic is created, or can be looked up.
+  std::vector<UnconfirmedMessage> messages_awaiting_topic_;
   Countdown next_topic_lookup_{Duration{0}};
   Countdown throttle_pause_{Duration{0}};
   bool is_pipelining_{false};

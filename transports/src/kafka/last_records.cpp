@@ -15,12 +15,12 @@ namespace {
 class TailReader final : private KafkaClient {
  public:
   explicit TailReader(const Settings& settings) : KafkaClient(settings) {
-    connect(RD_KAFKA_CONSUMER, configuration({{"auto.offset.reset", "earliest"},
-                                              {"enable.auto.commit", "false"},
-                                              {"auto.commit.enable", "false"},
-                                              {"enable.auto.offset.store", "false"},
-                                              {"enable.partition.eof", "true"},
-                                              {"fetch.wait.max.ms", "100"}}));
+    connect(RD_KAFKA_CONSUMER, make_configuration({{"auto.offset.reset", "earliest"},
+                                                   {"enable.auto.commit", "false"},
+                                                   {"auto.commit.enable", "false"},
+                                                   {"enable.auto.offset.store", "false"},
+                                                   {"enable.partition.eof", "true"},
+                                                   {"fetch.wait.max.ms", "100"}}));
     queue_.reset(api_.rd_kafka_queue_new(handle_));
   }
   TailReader(const TailReader&) = delete;

@@ -18,8 +18,8 @@ namespace waybill::brokers {
 class PartitionReader {
  public:
   enum class State {
-    stopped,   ///< The reader needs begin(), and ignores what is fetched until then.
-    failed,    ///< The reader needs begin() too, but not at once.
+    stopped,   ///< The reader needs start_fetch(), and ignores what is fetched until then.
+    failed,    ///< The reader needs start_fetch() too, but not at once.
     starting,  ///< The reader waits for the first answer.
     reading,
   };
@@ -31,16 +31,16 @@ class PartitionReader {
         group_has_offset_(committed) {}
 
   /// Returns the offset to fetch from, or PartitionPosition::kOldestOffset.
-  [[nodiscard]] std::int64_t begin();
+  [[nodiscard]] std::int64_t start_fetch();
   /// Notes that the broker has no such offset.
   void note_offset_out_of_range(std::int64_t offset);
   void fail() { state_ = State::failed; }
   /// Returns the lowest offset that the broker still has, if it tells.
-  using LogStart = std::function<std::optional<std::int64_t>()>;
-  /// Takes the first answer after begin(), and returns the loss that it reveals, if any. `position` is the record's
-  /// Message::position. If it is empty, the answer is no record, and `offset` is the end of the log.
+  using QueryLogStart = std::function<std::optional<std::int64_t>()>;
+  /// Takes the first answer after start_fetch(), and returns the loss that it reveals, if any. `position` is the
+  /// record's Message::position. If it is empty, the answer is no record, and `offset` is the end of the log.
   [[nodiscard]] std::optional<Loss> verify_first_fetch(std::int64_t offset, std::string_view position,
-                                                       const LogStart& log_start);
+                                                       const QueryLogStart& log_start);
   /// Moves the "place", which is the offset after the last acknowledged record together with that record's identity.
   void advance(PartitionPosition place);
 
@@ -51,18 +51,18 @@ class PartitionReader {
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_starting_or_reading() const { return state_ == State::starting || state_ == State::reading; }
-  [[nodiscard]] const PartitionPosition& place() const { return acknowledged_position_; }
-  [[nodiscard]] bool committed() const { return group_has_offset_; }
+  [[nodiscard]] const PartitionPosition& acknowledged_position() const { return acknowledged_position_; }
+  [[nodiscard]] bool group_has_offset() const { return group_has_offset_; }
   /// Returns whether the place should be committed to the group now. It does so once for each new place.
   [[nodiscard]] bool take_needs_commit();
   /// Returns a name such as `topic 'orders', partition 0`.
   [[nodiscard]] std::string name() const;
 
   bool at_end{false};
-  std::string trouble{};  ///< The text says why nothing arrives.
+  std::string stall_reason{};  ///< The text says why nothing arrives.
 
  private:
-  [[nodiscard]] std::optional<Loss> check_oldest_record(std::int64_t offset, const LogStart& log_start);
+  [[nodiscard]] std::optional<Loss> check_oldest_record(std::int64_t offset, const QueryLogStart& log_start);
   [[nodiscard]] std::optional<Loss> verify_last_read_message(LastReadMessage& last_read, std::int64_t offset,
                                                              std::string_view position);
 

@@ -53,12 +53,12 @@ class MqttConsumer final : public IConsumer {
     if (std::exchange(has_shown_warning_, true)) warning_.clear();
     MqttSession::ReceivedState& received = session_->received();
     const Countdown time{wait};
-    while (received.messages.size() < settings_.in_flight && received.bytes < kMostReceived)
+    while (received.messages.size() < settings_.in_flight && received.body_bytes < kMostReceived)
       if (!poll_once(received.messages.empty() ? time.left() : Duration{0})) break;
     require_subscription();
     if (must_check_topic_filter_) require_messages_for_this_store(received.messages);
     if (received.messages.empty()) ping_if_due();
-    received.bytes = 0;
+    received.body_bytes = 0;
     unacknowledged_ids_ = std::exchange(received.packet_ids, {});
     return std::exchange(received.messages, {});
   }
@@ -84,7 +84,9 @@ class MqttConsumer final : public IConsumer {
   [[nodiscard]] std::string checkpoint() const override { return subscribed_ ? client_id_ : ""; }
 
  private:
-  [[nodiscard]] Duration keep_alive_interval() const { return std::chrono::seconds{session_->received().keep_alive}; }
+  [[nodiscard]] Duration keep_alive_interval() const {
+    return std::chrono::seconds{session_->received().keep_alive_seconds};
+  }
 
   // The consumer does not wait for the SUBACK: what the session has kept comes first.
   void connect_and_subscribe(std::string id) {
@@ -159,7 +161,7 @@ class MqttConsumer final : public IConsumer {
     }
     // A session that is there already has its subscription, and its messages come before the SUBACK.
     for (const MqttSession::ReceivedState& received = session_->received();
-         !received.suback && !received.session_present;)
+         !received.suback_code && !received.session_present;)
       if (!poll_once(settings_.timeout)) throw TransportError(timeout_text());
     return true;
   }
@@ -180,7 +182,7 @@ class MqttConsumer final : public IConsumer {
   }
 
   void require_subscription() {
-    const std::optional<int> code = session_->received().suback;
+    const std::optional<int> code = session_->received().suback_code;
     if (code.value_or(0) >= MQTT_RC_UNSPECIFIED)
       throw TransportError("the subscription to '" + settings_.path +
                            "' is refused: " + libmosquitto().mosquitto_reason_string(code.value_or(0)));

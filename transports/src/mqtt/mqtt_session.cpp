@@ -37,7 +37,7 @@ std::string copy_and_free_c_string(char*& text) {
 void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* packet, const mosquitto_property* list) {
   const MosquittoApi& api = libmosquitto();
   MqttSession::ReceivedState& received = state_from_user_data(data);
-  if (received.skips_resent_retained && received.suback && packet->retain)
+  if (received.skips_resent_retained && received.suback_code && packet->retain)
     return;  // 3.1.1 sends them at each subscription.
   Message& message = received.messages.emplace_back();
   message.topic = packet->topic;
@@ -51,7 +51,7 @@ void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* pack
                                                          !message.headers.empty())) != nullptr)
     message.headers.emplace_back(copy_and_free_c_string(name), copy_and_free_c_string(value));
   received.packet_ids.push_back(packet->qos == 1 ? packet->mid : 0);
-  received.bytes += message.body.size();
+  received.body_bytes += message.body.size();
   received.holds_back_pubacks = true;
 }
 
@@ -82,11 +82,11 @@ MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, 
   MqttProperties properties;
   if (!is_producer_ && !is_mqtt_3_)
     throw_on_error(api_.mosquitto_property_add_int32(&properties.list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, UINT32_MAX));
-  received_.keep_alive = is_producer_ ? kProducerKeepAliveSeconds : kConsumerKeepAliveSeconds;
-  throw_on_error(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, received_.keep_alive, nullptr,
-                                                properties.list));
+  received_.keep_alive_seconds = is_producer_ ? kProducerKeepAliveSeconds : kConsumerKeepAliveSeconds;
+  throw_on_error(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, received_.keep_alive_seconds,
+                                                nullptr, properties.list));
   ::fcntl(api_.mosquitto_socket(handle()), F_SETFD, FD_CLOEXEC);
-  for (const Countdown time{settings.connect_timeout}; !received_.connack; poll_once(time.left()))
+  for (const Countdown time{settings.connect_timeout}; !received_.connack_code; poll_once(time.left()))
     if (time.has_expired())
       throw TransportError("no answer in MQTT " + settings.options.text("version") + " within " +
                            format_duration(settings.connect_timeout));
@@ -100,10 +100,10 @@ void MqttSession::register_callbacks() {
   });
   api_.mosquitto_connect_v5_callback_set(
       handle(), [](mosquitto*, void* data, int code, int flags, const mosquitto_property* list) {
-        state_from_user_data(data).connack = code;
+        state_from_user_data(data).connack_code = code;
         state_from_user_data(data).session_present = (static_cast<unsigned>(flags) & 1U) != 0;
         libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_SERVER_KEEP_ALIVE,
-                                                     &state_from_user_data(data).keep_alive, false);
+                                                     &state_from_user_data(data).keep_alive_seconds, false);
         libmosquitto().mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE,
                                                      &state_from_user_data(data).max_packet_size, false);
         libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_TOPIC_ALIAS_MAXIMUM,
@@ -118,7 +118,7 @@ void MqttSession::register_callbacks() {
                                            state_from_user_data(data).pubacks.emplace_back(id, code);
                                          });
   api_.mosquitto_subscribe_callback_set(handle(), [](mosquitto*, void* data, int, int count, const int* codes) {
-    if (count > 0) state_from_user_data(data).suback = *codes;
+    if (count > 0) state_from_user_data(data).suback_code = *codes;
   });
   api_.mosquitto_message_v5_callback_set(handle(), on_message);
 }
@@ -140,9 +140,9 @@ bool MqttSession::poll_once(Duration wait) {
   if (!received_.holds_back_pubacks && api_.mosquitto_want_write(handle())) watched.events |= POLLOUT;
   if (::poll(&watched, 1, ceil_milliseconds(wait)) <= 0) return false;
   errno = 0;  // it stops reading at an EAGAIN, also an old one
-  if (watched.revents != POLLOUT || !received_.connack) throw_on_error(api_.mosquitto_loop_read(handle(), 1));
+  if (watched.revents != POLLOUT || !received_.connack_code) throw_on_error(api_.mosquitto_loop_read(handle(), 1));
   // libmosquitto takes a reset within the TLS handshake for "not yet".
-  if (!received_.connack && (watched.revents & POLLHUP) != 0) throw_on_error(MOSQ_ERR_CONN_LOST);
+  if (!received_.connack_code && (watched.revents & POLLHUP) != 0) throw_on_error(MOSQ_ERR_CONN_LOST);
   flush();
   return true;
 }
@@ -201,7 +201,7 @@ void MqttSession::throw_on_error(int status) const {
   if (status == MOSQ_ERR_SUCCESS) return;
   std::string why = status == MOSQ_ERR_EAI ? "the host name is not found" : api_.mosquitto_strerror(status);
   if (why.ends_with('.')) why.pop_back();
-  const int code = received_.connack.value_or(0);
+  const int code = received_.connack_code.value_or(0);
   const std::string other_version = is_mqtt_3_ ? "version=5" : "version=3.1.1";
   if (code == MQTT_RC_UNSUPPORTED_PROTOCOL_VERSION || code == CONNACK_REFUSED_PROTOCOL_VERSION)
     throw TransportError("it refuses this version of MQTT; write " + other_version);
@@ -216,9 +216,9 @@ void MqttSession::throw_on_error(int status) const {
                          api_.mosquitto_reason_string(received_.disconnect_reason_code));
   if (!received_.first_error.empty()) why += ": " + received_.first_error;
   const bool is_unreadable = status == MOSQ_ERR_PROTOCOL || status == MOSQ_ERR_MALFORMED_PACKET;
-  if (!received_.connack && !is_mqtt_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
+  if (!received_.connack_code && !is_mqtt_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
     why += "; a broker that does not speak MQTT 5 needs " + other_version;
-  throw TransportError(received_.connack ? why : "can't connect: " + why);
+  throw TransportError(received_.connack_code ? why : "can't connect: " + why);
 }
 
 }  // namespace waybill::brokers

@@ -91,18 +91,18 @@ class MqttSession {
  public:
   /// Collects what the broker has sent. The numbers are MQTT's reason codes.
   struct ReceivedState {
-    std::optional<int> connack{};
-    std::optional<int> suback{};
+    std::optional<int> connack_code{};
+    std::optional<int> suback_code{};
     int disconnect_reason_code{0};
     bool session_present{false};
-    bool skips_resent_retained{false};  ///< The caller sets it if retained messages after the SUBACK are repeats.
-    std::uint16_t keep_alive{0};        ///< The interval is in seconds, and the broker may have changed it.
+    bool skips_resent_retained{false};    ///< The caller sets it if retained messages after the SUBACK are repeats.
+    std::uint16_t keep_alive_seconds{0};  ///< The interval is in seconds, and the broker may have changed it.
     std::uint32_t max_packet_size{MQTT_MAX_PAYLOAD};
     std::uint16_t topic_alias_maximum{0};        ///< The broker remembers so many topics by number.
     std::vector<std::pair<int, int>> pubacks{};  ///< Each is a packet identifier and a reason code.
     std::vector<Message> messages{};
     std::vector<int> packet_ids{};   ///< These are the messages' packet identifiers, with 0 for QoS 0.
-    std::size_t bytes{0};            ///< The size of the messages' bodies.
+    std::size_t body_bytes{0};       ///< The size of the messages' bodies.
     bool holds_back_pubacks{false};  ///< While it is set nothing is written, and so no PUBACK.
     std::string first_error{};       ///< The first error that the library has logged while connecting.
   };

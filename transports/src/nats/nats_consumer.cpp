@@ -22,9 +22,9 @@ namespace {
 /// Holds a message of the stream, or the status with which the server ends a request for messages.
 struct NatsMessageOrStatus {
   Message message{};
-  std::string reply{};  ///< Acknowledgements go to this subject. It is empty for a status.
+  std::string ack_subject{};  ///< Acknowledgements go to this subject. It is empty for a status.
   NatsDeliveryMetadata metadata{};
-  std::size_t request{0};
+  std::size_t request_number{0};
   std::uint64_t status{0};
   std::string description{};
 };
@@ -66,7 +66,7 @@ NatsMessageOrStatus parse_message_or_status(natsMsg* received) {
       const char* value = nullptr;
       return api.natsMsgHeader_Get(received, name, &value) == NATS_OK && value != nullptr ? value : "";
     };
-    return {.request = nats_request_number(received),
+    return {.request_number = nats_request_number(received),
             .status = leading_number_or_zero(header("Status")),
             .description = header("Description")};
   }
@@ -78,14 +78,16 @@ NatsMessageOrStatus parse_message_or_status(natsMsg* received) {
                       .headers = nats_headers(nats_header_text(received, reply)),
                       .body = std::string{nats_body(received)},
                       .position = sequence + '-' + std::to_string(meta->Timestamp)},
-          .reply = reply,
+          .ack_subject = reply,
           .metadata = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending}};
 }
 
 class NatsConsumer final : public IConsumer {
  public:
   NatsConsumer(const Settings& settings, const Host& host)
-      : settings_(settings), group_(settings, host), inbox_(group_.connection(), parse_message_or_status) {
+      : settings_(settings),
+        durable_consumer_(settings, host),
+        inbox_(durable_consumer_.connection(), parse_message_or_status) {
     // What a predecessor left unacknowledged comes again only after a while, and later messages would overtake it.
     if (consumer_info_->NumAckPending > 0) redelivery_wait_ = Countdown{ack_wait() + std::chrono::milliseconds{500}};
   }
@@ -103,7 +105,8 @@ class NatsConsumer final : public IConsumer {
     const bool answered = fetch(caught_up_ ? std::max(wait, kShortPullWait) : kShortPullWait);
     if (!unacknowledged_.empty())
       note_fetched_batch();
-    else if (!answered || !caught_up_ || next_group_query_.has_expired())  // A group that was deleted is just silent.
+    else if (!answered || !caught_up_ ||
+             next_consumer_info_query_.has_expired())  // A group that was deleted is just silent.
       note_empty_fetch();
     fall_behind_deadline_ = Countdown{std::chrono::seconds{1}};
     std::vector<Message> messages;
@@ -136,9 +139,10 @@ class NatsConsumer final : public IConsumer {
 
   [[nodiscard]] std::string trouble() const override {
     if (is_paused_for_full_store_ && (consumer_info_->NumPending > 0 || consumer_info_->NumAckPending > 0))
-      return "the messages stay in group '" + group_.name() + "', whose max_deliver would give them up";
+      return "the messages stay in group '" + durable_consumer_.name() + "', whose max_deliver would give them up";
     if (is_paused_for_full_store_ || !stalled_) return {};
-    const std::string state = "group '" + group_.name() + "' has " + std::to_string(consumer_info_->NumAckPending) +
+    const std::string state = "group '" + durable_consumer_.name() + "' has " +
+                              std::to_string(consumer_info_->NumAckPending) +
                               " unacknowledged messages of another reader or an earlier run";
     if (redelivery_wait_)
       return state + "; to keep the order, its ack_wait of " + format_duration(ack_wait()) + " is waited out";
@@ -156,7 +160,7 @@ class NatsConsumer final : public IConsumer {
   }
 
   void refresh_consumer_info() {
-    consumer_info_ = group_.fetch_info();
+    consumer_info_ = durable_consumer_.fetch_info();
     pending_message_count_ = consumer_info_->NumPending;
   }
 
@@ -165,9 +169,9 @@ class NatsConsumer final : public IConsumer {
     if (!redelivery_wait_) return false;
     std::this_thread::sleep_for(std::min(wait, redelivery_wait_->left()));
     const bool has_expired = redelivery_wait_->has_expired();
-    if (!has_expired && !next_group_query_.has_expired()) return true;
+    if (!has_expired && !next_consumer_info_query_.has_expired()) return true;
     refresh_consumer_info();
-    next_group_query_ = Countdown{std::chrono::milliseconds{500}};
+    next_consumer_info_query_ = Countdown{std::chrono::milliseconds{500}};
     if (has_expired || consumer_info_->NumAckPending == 0) {
       redelivery_wait_.reset();
       read_position_.expect_inherited_redeliveries(*consumer_info_);
@@ -187,7 +191,7 @@ class NatsConsumer final : public IConsumer {
                                : settings_.in_flight;
     if (limits.MaxDeliver > 0) wanted = std::min<std::uint64_t>(wanted, store_capacity_left_);
     wanted = capped_at_limit(wanted, limits.MaxAckPending);
-    const auto largest = static_cast<std::uint64_t>(api_.natsConnection_GetMaxPayload(group_.connection()));
+    const auto largest = static_cast<std::uint64_t>(api_.natsConnection_GetMaxPayload(durable_consumer_.connection()));
     for (std::size_t bytes = 0, before = 0;; wait = kShortPullWait) {
       const std::uint64_t batch = capped_at_limit(wanted - before, limits.MaxRequestBatch);
       auto status = pull(batch, capped_at_limit(kMostReceived + largest - bytes, limits.MaxRequestMaxBytes), wait);
@@ -206,18 +210,19 @@ class NatsConsumer final : public IConsumer {
     // With both no_wait and expires, the server waits for the first message, but not for the batch to fill.
     const std::string request = R"({"no_wait":true,"batch":)" + std::to_string(batch) + R"(,"max_bytes":)" +
                                 std::to_string(bytes) + R"(,"expires":)" + std::to_string(nanoseconds) + '}';
-    require_nats_ok(api_.natsConnection_PublishRequestString(
-        group_.connection(), pull_subject_.c_str(), inbox_.subject(++last_request_number_).c_str(), request.c_str()));
+    require_nats_ok(api_.natsConnection_PublishRequestString(durable_consumer_.connection(), pull_subject_.c_str(),
+                                                             inbox_.subject(++last_request_number_).c_str(),
+                                                             request.c_str()));
     const Duration grace = std::min<Duration>(settings_.timeout, std::chrono::seconds{1});
     std::optional<std::uint64_t> status;
     const std::size_t full = unacknowledged_.size() + batch;
     for (Countdown time{wait + grace}; !status && unacknowledged_.size() < full && !time.has_expired();
-         group_.require_healthy_connection()) {
+         durable_consumer_.require_healthy_connection()) {
       for (NatsMessageOrStatus& one : inbox_.take(std::min(time.left(), kShortPullWait * 5))) {
-        if (!one.reply.empty()) {
+        if (!one.ack_subject.empty()) {
           unacknowledged_.push_back(std::move(one));
           time = Countdown{grace};
-        } else if (one.request == last_request_number_) {
+        } else if (one.request_number == last_request_number_) {
           status = handle_end_of_request(one);
         }
       }
@@ -231,8 +236,9 @@ class NatsConsumer final : public IConsumer {
   [[nodiscard]] std::uint64_t handle_end_of_request(const NatsMessageOrStatus& end) const {
     if (end.status == 404 || end.status == 408 || end.description == "Batch Completed") return 0;
     if (end.description == "Message Size Exceeds MaxBytes") return kStatusExceedsMaxBytes;
-    static_cast<void>(group_.fetch_info());  // Asking gives the better reason for a group that is gone.
-    throw TransportError("group '" + group_.name() + "': " + std::to_string(end.status) + " " + end.description);
+    static_cast<void>(durable_consumer_.fetch_info());  // Asking gives the better reason for a group that is gone.
+    throw TransportError("group '" + durable_consumer_.name() + "': " + std::to_string(end.status) + " " +
+                         end.description);
   }
 
   void note_fetched_batch() {
@@ -240,7 +246,7 @@ class NatsConsumer final : public IConsumer {
     metadata.reserve(unacknowledged_.size());
     for (const NatsMessageOrStatus& one : unacknowledged_) metadata.push_back(one.metadata);
     read_position_.note_received(metadata);
-    pending_message_count_ = metadata.back().pending;
+    pending_message_count_ = metadata.back().pending_message_count;
     caught_up_ = lag() == 0U;
     stalled_ = false;
     stall_deadline_ = Countdown{settings_.timeout};
@@ -256,14 +262,14 @@ class NatsConsumer final : public IConsumer {
     refresh_consumer_info();
     read_position_.note_idle(*consumer_info_);
     caught_up_ = consumer_info_->NumPending == 0;
-    next_group_query_ = Countdown{settings_.timeout};
+    next_consumer_info_query_ = Countdown{settings_.timeout};
     if (caught_up_ || consumer_info_->Delivered.Consumer != delivered) stall_deadline_ = Countdown{settings_.timeout};
     stalled_ = !caught_up_ && stall_deadline_.has_expired();
   }
 
   void reply_to_first_messages(std::size_t count, const char* word) {
     for (const NatsMessageOrStatus& one : std::span(unacknowledged_).first(count))
-      require_nats_ok(api_.natsConnection_PublishString(group_.connection(), one.reply.c_str(), word));
+      require_nats_ok(api_.natsConnection_PublishString(durable_consumer_.connection(), one.ack_subject.c_str(), word));
   }
 
   static constexpr std::uint64_t kStatusExceedsMaxBytes = 409;
@@ -271,18 +277,19 @@ class NatsConsumer final : public IConsumer {
 
   const NatsApi& api_{libnats()};
   const Settings& settings_;
-  NatsDurableConsumer group_;
+  NatsDurableConsumer durable_consumer_;
   NatsReplyInbox<NatsMessageOrStatus> inbox_;
-  NatsReadPosition read_position_{settings_, group_};
+  NatsReadPosition read_position_{settings_, durable_consumer_};
   NatsDurableConsumer::Info consumer_info_{read_position_.open()};
   /// The server's last count of messages that wait for the group.
   std::uint64_t pending_message_count_{consumer_info_->NumPending};
-  std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
+  std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + durable_consumer_.stream_name() + '.' +
+                            durable_consumer_.name()};
   std::vector<NatsMessageOrStatus> unacknowledged_;  ///< The list keeps the last receive() until that is acknowledged.
   std::size_t last_request_number_{0};
   std::size_t store_capacity_left_{SIZE_MAX};
   std::optional<Countdown> redelivery_wait_;
-  Countdown next_group_query_{Duration{0}};
+  Countdown next_consumer_info_query_{Duration{0}};
   /// If this runs out between two fetches, messages may have waited long enough for the stream to remove them.
   Countdown fall_behind_deadline_{Duration{0}};
   Countdown stall_deadline_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.

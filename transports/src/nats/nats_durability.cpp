@@ -17,17 +17,18 @@ struct NatsStreamLister {
   /// The answer is empty if nobody serves JetStream's API.
   [[nodiscard]] std::string list_streams(Duration timeout) {
     require_nats_ok(libnats().natsConnection_PublishRequestString(connection.get(), "$JS.API.STREAM.LIST",
-                                                                  answers.subject(1).c_str(), ""));
+                                                                  reply_inbox.subject(1).c_str(), ""));
     for (const Countdown time{timeout}; !time.has_expired();) {
-      if (std::vector<std::string> all = answers.take(std::chrono::milliseconds{20}); !all.empty()) return all.front();
+      if (std::vector<std::string> all = reply_inbox.take(std::chrono::milliseconds{20}); !all.empty())
+        return all.front();
       if (const std::string why = nats_last_error(connection.get()); !why.empty()) throw TransportError(why);
     }
     throw TransportError("JetStream does not list its streams within " + format_duration(timeout));
   }
 
   NatsOwned<natsConnection> connection;
-  NatsReplyInbox<std::string> answers{connection.get(),
-                                      [](natsMsg* message) { return std::string{nats_body(message)}; }};
+  NatsReplyInbox<std::string> reply_inbox{connection.get(),
+                                          [](natsMsg* message) { return std::string{nats_body(message)}; }};
 };
 
 std::vector<std::string_view> nats_json_elements(std::string_view array) {

@@ -34,8 +34,8 @@ bool nats_filter_covers(std::string_view wide, std::string_view narrow) {
 }  // namespace
 
 NatsDurableConsumer::NatsDurableConsumer(const Settings& settings, const Host& host)
-    : settings_(settings), connection_(connect_nats(settings, host)), answers_(connection(), [](natsMsg* message) {
-        return Answer{nats_request_number(message), std::string{nats_body(message)}};
+    : settings_(settings), connection_(connect_nats(settings, host)), reply_inbox_(connection(), [](natsMsg* message) {
+        return ApiReply{nats_request_number(message), std::string{nats_body(message)}};
       }) {
   jsOptions options;
   api_.jsOptions_Init(&options);
@@ -48,10 +48,10 @@ NatsDurableConsumer::NatsDurableConsumer(const Settings& settings, const Host& h
 /// Returns nullopt if the subject is forbidden. The server then sends an error in place of an answer.
 std::optional<std::string> NatsDurableConsumer::request(const std::string& subject, const std::string& body) {
   require_nats_ok(api_.natsConnection_PublishRequestString(
-      connection(), subject.c_str(), answers_.subject(++last_request_number_).c_str(), body.c_str()));
+      connection(), subject.c_str(), reply_inbox_.subject(++last_request_number_).c_str(), body.c_str()));
   for (const Countdown time{settings_.timeout}; !time.has_expired(); require_healthy_connection()) {
-    for (Answer& answer : answers_.take(std::chrono::milliseconds{20}))
-      if (answer.number == last_request_number_) return std::move(answer.body);
+    for (ApiReply& answer : reply_inbox_.take(std::chrono::milliseconds{20}))
+      if (answer.request_number == last_request_number_) return std::move(answer.body);
     if (nats_last_error(connection()).ends_with('"' + subject + '"')) return std::nullopt;
   }
   throw TransportError(timeout_text());
@@ -81,7 +81,7 @@ std::string NatsDurableConsumer::find_stream() {
                        "': " + (names.empty() ? "no stream has it" : "several streams have it"));
 }
 
-std::optional<NatsStreamInfo> NatsDurableConsumer::stream() {
+std::optional<NatsStreamInfo> NatsDurableConsumer::fetch_stream_info() {
   const auto answer =
       may_query_stream_info_ ? request(std::string{kStreamInfoSubjectPrefix} + stream_, "") : std::nullopt;
   may_query_stream_info_ = answer.has_value();

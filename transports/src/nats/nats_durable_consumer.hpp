@@ -11,8 +11,8 @@
 namespace waybill::brokers {
 
 struct NatsStreamInfo {
-  std::string created{};                   ///< Tells it from an earlier stream of the same name.
-  std::uint64_t first{0};                  ///< The lowest sequence number that the stream still has.
+  std::string creation_time{};             ///< Tells it from an earlier stream of the same name.
+  std::uint64_t first_sequence{0};         ///< The lowest sequence number that the stream still has.
   std::uint64_t deleted_message_count{0};  ///< The number of messages after that one that are deleted.
   bool has_limits_retention{false};        ///< Only its limits remove messages; acknowledgements don't.
   bool filter_covers_all_subjects{false};  ///< The URL's subject covers all of its subjects.
@@ -40,15 +40,15 @@ class NatsDurableConsumer {
   /// Creates the consumer at this sequence number, or for 0 at the first message.
   [[nodiscard]] Info create(std::uint64_t start) const;
   /// Returns nullopt if the user may not ask about the stream, a right that consuming does not need.
-  [[nodiscard]] std::optional<NatsStreamInfo> stream();
+  [[nodiscard]] std::optional<NatsStreamInfo> fetch_stream_info();
   /// Throws if the consumer has a list of subjects with another one than the URL's.
   void require_matching_filter();
   /// Throws when the connection is lost or the server has complained.
   void require_healthy_connection() const;
 
  private:
-  struct Answer {
-    std::size_t number{0};
+  struct ApiReply {
+    std::size_t request_number{0};
     std::string body{};
   };
 
@@ -62,7 +62,7 @@ class NatsDurableConsumer {
   const Settings& settings_;
   std::string name_{settings_.options.text("group")};
   NatsOwned<natsConnection> connection_;
-  NatsReplyInbox<Answer> answers_;
+  NatsReplyInbox<ApiReply> reply_inbox_;
   NatsOwned<jsCtx> context_{nullptr, nullptr};
   std::size_t last_request_number_{0};
   std::string stream_;

@@ -17,7 +17,7 @@
 namespace waybill::brokers {
 
 NatsReadPosition::NatsReadPosition(const Settings& settings, NatsDurableConsumer& group)
-    : settings_(settings), group_(group) {
+    : settings_(settings), durable_consumer_(group) {
   std::string_view text = settings.checkpoint;
   for (std::uint64_t* number : {&consumer_delivery_count_, &highest_seen_sequence_, &acknowledged_sequence_})
     *number = leading_number_or_zero(cut_word(text));
@@ -27,26 +27,28 @@ NatsReadPosition::NatsReadPosition(const Settings& settings, NatsDurableConsumer
 /// Finds the group, or creates it. It compares group and stream with the checkpoint, reports what was lost while no
 /// consumer ran, and takes the group's present state as the new position.
 NatsDurableConsumer::Info NatsReadPosition::open() {
-  stream_info_ = group_.stream();
-  NatsDurableConsumer::Info info = group_.find();
-  if (info) group_.require_matching_filter();
+  stream_info_ = durable_consumer_.fetch_stream_info();
+  NatsDurableConsumer::Info info = durable_consumer_.find();
+  if (info) durable_consumer_.require_matching_filter();
   // A group is deleted with its stream. So if the group has survived, the stream is the same, even if a restart has
   // changed its time of creation.
   const bool lasted = info && info->Delivered.Consumer >= std::max<std::uint64_t>(consumer_delivery_count_, 1);
   const bool comparable = stream_info_ && !stream_creation_time_.empty();
   const bool same_stream =
-      !settings_.checkpoint.empty() && (lasted || (comparable && stream_info_->created == stream_creation_time_));
+      !settings_.checkpoint.empty() && (lasted || (comparable && stream_info_->creation_time == stream_creation_time_));
   // With limits retention the stream keeps messages whether or not a group has them, so a deleted group can be created
   // again where it stood.
   const bool keeps_all = same_stream && stream_info_ && stream_info_->has_limits_retention;
   if (comparable && !same_stream)
-    add_loss({}, "stream '" + group_.stream_name() + "' was made anew; what was unread in the old one is gone");
+    add_loss({},
+             "stream '" + durable_consumer_.stream_name() + "' was made anew; what was unread in the old one is gone");
   else if (!info && !settings_.checkpoint.empty() && !keeps_all &&
            !(stream_info_ && stream_info_->filter_covers_all_subjects))
-    add_loss({}, "group '" + group_.name() + "' was deleted, and its stream may not have kept what it had not read");
+    add_loss({}, "group '" + durable_consumer_.name() +
+                     "' was deleted, and its stream may not have kept what it had not read");
   if (!info) {
-    info = group_.create(keeps_all ? acknowledged_sequence_ + 1 : 0);
-    if (stream_info_ && !same_stream) excused_deletions_ = stream_info_->deleted_message_count;
+    info = durable_consumer_.create(keeps_all ? acknowledged_sequence_ + 1 : 0);
+    if (stream_info_ && !same_stream) preexisting_deletions_ = stream_info_->deleted_message_count;
   }
 
   const std::uint64_t delivered = info->Delivered.Consumer;
@@ -54,7 +56,7 @@ NatsDurableConsumer::Info NatsReadPosition::open() {
   // show that loss, because the server counts a delivered message as acknowledged when the stream's limits remove it.
   if (keeps_all && lasted &&
       (delivered > consumer_delivery_count_ || acknowledged_sequence_ < highest_seen_sequence_) &&
-      stream_info_->first > acknowledged_sequence_ + 1)
+      stream_info_->first_sequence > acknowledged_sequence_ + 1)
     record_retention_loss({});
   // The checkpoint's highest sequence number stays only if the group has delivered nothing since. A group that has
   // never delivered starts after the acknowledged messages, and any other counts from its own position.
@@ -68,7 +70,7 @@ NatsDurableConsumer::Info NatsReadPosition::open() {
       info->NumAckPending == 0 ? highest_seen_sequence_ : std::max(acknowledged_sequence_, info->AckFloor.Stream);
   consumer_delivery_count_ = delivered;
   group_skips_messages_ = info->Config->DeliverPolicy == js_DeliverLastPerSubject;
-  if (stream_info_) stream_creation_time_ = stream_info_->created;
+  if (stream_info_) stream_creation_time_ = stream_info_->creation_time;
   update_checkpoint_text();
   return info;
 }
@@ -90,9 +92,9 @@ void NatsReadPosition::note_received(std::span<const NatsDeliveryMetadata> batch
   const bool alone = last.consumer_sequence == consumer_delivery_count_ + batch.size();
   consumer_delivery_count_ = last.consumer_sequence;
   if (expected_redeliveries_ > 0 && !last.is_redelivery)
-    stop_expecting_redeliveries(*group_.fetch_info(), batch.size());
+    stop_expecting_redeliveries(*durable_consumer_.fetch_info(), batch.size());
   advance_and_detect_gap(last.stream_sequence, fresh, alone);
-  has_fallen_behind_ = last.pending > 0;
+  has_fallen_behind_ = last.pending_message_count > 0;
   if (losses_.empty()) return;
   // The checkpoint moves now, so that the loss is reported once even if these messages can't be stored.
   const auto earlier = [](const NatsDeliveryMetadata& a, const NatsDeliveryMetadata& b) {
@@ -107,7 +109,7 @@ void NatsReadPosition::note_idle(const jsConsumerInfo& info) {
   // Newer servers leave the group's place in front of removed messages until they deliver another.
   const bool is_through =
       info.NumPending == 0 && has_fallen_behind_ && stream_info_ && stream_info_->has_limits_retention;
-  if (is_through) stream_info_ = group_.stream();
+  if (is_through) stream_info_ = durable_consumer_.fetch_stream_info();
   advance_and_detect_gap(std::max<std::uint64_t>(info.Delivered.Stream, is_through ? last_removed_sequence() : 0), 0,
                          alone);
   has_fallen_behind_ = info.NumPending != 0;
@@ -129,7 +131,7 @@ void NatsReadPosition::stop_expecting_redeliveries(const jsConsumerInfo& info, s
   const std::uint64_t missing = std::exchange(expected_redeliveries_, 0) + held;
   const std::uint64_t pending = std::max(held, static_cast<std::uint64_t>(info.NumAckPending));
   if (info.Config->MaxDeliver <= 0 || info.Delivered.Consumer != consumer_delivery_count_ || missing <= pending) return;
-  add_loss(missing - pending, "group '" + group_.name() + "' gave messages up after its max_deliver of " +
+  add_loss(missing - pending, "group '" + durable_consumer_.name() + "' gave messages up after its max_deliver of " +
                                   std::to_string(info.Config->MaxDeliver) + "; a new group would get them");
 }
 
@@ -137,28 +139,28 @@ void NatsReadPosition::stop_expecting_redeliveries(const jsConsumerInfo& info, s
 /// way. The other numbers in between are a gap, which is reported as a loss if nothing else explains it.
 void NatsReadPosition::advance_and_detect_gap(std::uint64_t to, std::uint64_t fresh, bool alone) {
   const std::uint64_t gap = to > highest_seen_sequence_ + fresh ? to - highest_seen_sequence_ - fresh : 0;
-  const std::uint64_t excused = std::min(gap, excused_deletions_);
-  excused_deletions_ -= excused;
+  const std::uint64_t excused = std::min(gap, preexisting_deletions_);
+  preexisting_deletions_ -= excused;
   if (gap > excused && alone && !group_skips_messages_ && stream_info_ &&
       (stream_info_->filter_covers_all_subjects || (has_fallen_behind_ && stream_info_->has_limits_retention))) {
-    stream_info_ = group_.stream();
+    stream_info_ = durable_consumer_.fetch_stream_info();
     // If the stream has other subjects, their messages leave gaps too. A loss then shows only in that the stream now
     // begins behind the last message seen, and it can't be counted.
     if (stream_info_ && stream_info_->filter_covers_all_subjects)
       record_retention_loss(gap - excused);
-    else if (stream_info_ && stream_info_->first > highest_seen_sequence_ + 1)
+    else if (stream_info_ && stream_info_->first_sequence > highest_seen_sequence_ + 1)
       record_retention_loss({});
   }
   highest_seen_sequence_ = std::max(highest_seen_sequence_, to);
 }
 
 std::uint64_t NatsReadPosition::last_removed_sequence() const {
-  return stream_info_ && stream_info_->first > 0 ? stream_info_->first - 1 : 0;
+  return stream_info_ && stream_info_->first_sequence > 0 ? stream_info_->first_sequence - 1 : 0;
 }
 
 void NatsReadPosition::record_retention_loss(std::optional<std::uint64_t> count) {
-  add_loss(count,
-           "stream '" + group_.stream_name() + "' removed messages, by its limits or a purge, before they were read");
+  add_loss(count, "stream '" + durable_consumer_.stream_name() +
+                      "' removed messages, by its limits or a purge, before they were read");
 }
 
 void NatsReadPosition::add_loss(std::optional<std::uint64_t> count, const std::string& why) {

@@ -17,7 +17,7 @@ struct NatsDeliveryMetadata {
   std::uint64_t stream_sequence{0};
   std::uint64_t consumer_sequence{0};  ///< Counts redeliveries, too.
   bool is_redelivery{false};
-  std::uint64_t pending{0};  ///< The number of further messages that were waiting for the group.
+  std::uint64_t pending_message_count{0};  ///< The number of further messages that were waiting for the group.
 };
 
 /// Thread-compatible. Its methods throw TransportError.
@@ -54,14 +54,15 @@ class NatsReadPosition {
   void update_checkpoint_text();
 
   const Settings& settings_;
-  NatsDurableConsumer& group_;
+  NatsDurableConsumer& durable_consumer_;
   // These four are the checkpoint.
   std::uint64_t consumer_delivery_count_{0};  ///< The group's count of deliveries.
   std::uint64_t highest_seen_sequence_{0};    ///< The highest sequence number that the group has come to.
   std::uint64_t acknowledged_sequence_{0};    ///< Nothing up to this sequence number is needed any more.
   std::string stream_creation_time_;          ///< The stream's time of creation, or empty if that is unknown.
   std::optional<NatsStreamInfo> stream_info_;
-  std::uint64_t excused_deletions_{0};  ///< The messages that were deleted before the group existed, and are no loss.
+  /// The messages that were deleted before the group existed, and are no loss.
+  std::uint64_t preexisting_deletions_{0};
   std::uint64_t expected_redeliveries_{0};
   bool has_fallen_behind_{true};      ///< Messages may have waited long enough to be removed.
   bool group_skips_messages_{false};  ///< The group was made to skip messages.

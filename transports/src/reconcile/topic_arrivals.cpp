@@ -50,7 +50,7 @@ class TopicArrivals final : public IArrivals {
   std::vector<bool> contains(std::span<const std::string> numbers) override {
     // The first call reads the topics. The numbers ascend from call to call, so one pass over the sorted
     // ones serves all.
-    if (scan_) read();
+    if (scan_) scan_event_numbers();
     std::vector<bool> found;
     for (const std::string& number : numbers) {
       while (next_sorted_number_ && next_sorted_number_->first < number)
@@ -85,7 +85,7 @@ class TopicArrivals final : public IArrivals {
 
  private:
   /// The topic is read after the store, so it has every record that the store knew to be delivered.
-  void read() {
+  void scan_event_numbers() {
     std::uint64_t numberless = 0;
     coverage_ = scan_->read([&](const Message& message) {
       if (std::string number = event_number_of(message); !number.empty())

@@ -23,16 +23,16 @@ std::string partition_text(const TopicPartition& name) {
 
 TopicScan::TopicScan(const Settings& settings) : KafkaClient(settings) {
   // The queue is short, because each record that waits there takes over 1 kB, and its headers count against no limit.
-  auto conf = configuration({{"auto.offset.reset", "error"},
-                             {"enable.auto.commit", "false"},
-                             {"auto.commit.enable", "false"},
-                             {"enable.auto.offset.store", "false"},
-                             {"enable.partition.eof", "true"},
-                             {"fetch.wait.max.ms", "100"},
-                             {"fetch.max.bytes", "1048576"},
-                             {"max.partition.fetch.bytes", "131072"},
-                             {"queued.min.messages", "3000"},
-                             {"queued.max.messages.kbytes", "2048"}});
+  auto conf = make_configuration({{"auto.offset.reset", "error"},
+                                  {"enable.auto.commit", "false"},
+                                  {"auto.commit.enable", "false"},
+                                  {"enable.auto.offset.store", "false"},
+                                  {"enable.partition.eof", "true"},
+                                  {"fetch.wait.max.ms", "100"},
+                                  {"fetch.max.bytes", "1048576"},
+                                  {"max.partition.fetch.bytes", "131072"},
+                                  {"queued.min.messages", "3000"},
+                                  {"queued.max.messages.kbytes", "2048"}});
   // These hold whatever the URL passes on.
   set(conf.get(), {{"isolation.level", "read_committed"}, {"allow.auto.create.topics", "false"}});
   connect(RD_KAFKA_CONSUMER, std::move(conf));
@@ -69,9 +69,9 @@ void TopicScan::start() {
   queue_.reset(api_.rd_kafka_queue_new(handle_));
   for (auto& [name, partition] : partitions_) {
     if (!starts.contains(name)) throw TransportError("can't find where " + partition_text(name) + " begins");
-    partition.first = partition.next = starts.at(name).next;
-    if (api_.rd_kafka_consume_start_queue(topics_.at(name.first).get(), name.second, partition.first, queue_.get()) !=
-        0)
+    partition.first_offset = partition.next_offset = starts.at(name).next_offset;
+    if (api_.rd_kafka_consume_start_queue(topics_.at(name.first).get(), name.second, partition.first_offset,
+                                          queue_.get()) != 0)
       throw TransportError("can't begin to read " + partition_text(name));
     partition.is_started = true;
   }
@@ -97,10 +97,10 @@ Coverage TopicScan::read(const Visitor& visit) {
       throw TransportError("can't read '" + settings_.path + "': " + api_.rd_kafka_message_errstr(record.get()));
     const TopicPartition name{api_.rd_kafka_topic_name(record->rkt), record->partition};
     Partition& partition = partitions_.at(name);
-    if (partition.next >= partition.end) continue;
+    if (partition.next_offset >= partition.end_offset) continue;
     advance(name, partition, *record);
     if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) visit(message_from_record(*record));
-    if (partition.next >= partition.end) --unfinished;
+    if (partition.next_offset >= partition.end_offset) --unfinished;
     progress_deadline = Countdown{settings_.timeout};
   }
   return coverage();
@@ -109,17 +109,17 @@ Coverage TopicScan::read(const Visitor& visit) {
 // Moves the partition past a record, or to an end that the library reports. That end does not finish the scan by
 // itself, because it lies at the first open transaction, and committed records may be behind it.
 void TopicScan::advance(const TopicPartition& name, Partition& partition, const rd_kafka_message_t& record) const {
-  if (partition.end == INT64_MAX) {
+  if (partition.end_offset == INT64_MAX) {
     std::int64_t low = 0;
     const auto code =
-        api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &low, &partition.end);
-    if (code != RD_KAFKA_RESP_ERR_NO_ERROR || partition.end < 0)
+        api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &low, &partition.end_offset);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR || partition.end_offset < 0)
       throw TransportError("can't find where " + partition_text(name) + " ends");
   }
-  if (record.offset > partition.next) partition.has_offset_gaps = true;
-  partition.next = record.offset;
+  if (record.offset > partition.next_offset) partition.has_offset_gaps = true;
+  partition.next_offset = record.offset;
   if (record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF) return;
-  ++partition.next;
+  ++partition.next_offset;
   const std::chrono::milliseconds time{api_.rd_kafka_message_timestamp(&record, nullptr)};
   const bool is_time = time.count() > 0 && time < std::chrono::floor<std::chrono::milliseconds>(Duration::max());
   if (!partition.first_record_time && is_time) partition.first_record_time = Timestamp{time};
@@ -127,8 +127,8 @@ void TopicScan::advance(const TopicPartition& name, Partition& partition, const 
 
 std::string TopicScan::stall_reason() const {
   const auto stuck = std::find_if(partitions_.begin(), partitions_.end(),
-                                  [](const auto& one) { return one.second.next < one.second.end; });
-  return partition_text(stuck->first) + " can't be read beyond offset " + std::to_string(stuck->second.next) +
+                                  [](const auto& one) { return one.second.next_offset < one.second.end_offset; });
+  return partition_text(stuck->first) + " can't be read beyond offset " + std::to_string(stuck->second.next_offset) +
          " within " + format_duration(settings_.timeout) + ": " +
          (last_connection_error_.empty() ? "a transaction is still open there, or its leader does not answer"
                                          : last_connection_error_);
@@ -148,7 +148,7 @@ Coverage TopicScan::coverage() const {
                                       (policy.empty() ? " (its cleanup.policy can't be read)" : "")};
     }
     const Timestamp from = partition.first_record_time.value_or(Timestamp::max());
-    if (partition.first == 0 || known.complete_from >= from) continue;
+    if (partition.first_offset == 0 || known.complete_from >= from) continue;
     known = {from, partition_text(name) + " has deleted its records" +
                        (partition.first_record_time ? " before " + format_short(from) + " UTC" : "")};
     known.has_deleted = true;

@@ -26,9 +26,9 @@ class TopicScan final : private KafkaClient {
  private:
   struct Partition {
     bool is_started{false};
-    std::int64_t first{0};
-    std::int64_t next{0};
-    std::int64_t end{INT64_MAX};  ///< The high watermark at the first answer.
+    std::int64_t first_offset{0};
+    std::int64_t next_offset{0};
+    std::int64_t end_offset{INT64_MAX};  ///< The high watermark at the first answer.
     bool has_offset_gaps{false};
     std::optional<Timestamp> first_record_time{};
   };

@@ -83,7 +83,7 @@ class StreamProducer final : public IProducer {
     while (!commands_awaiting_reply_.empty()) {
       const Reply reply = next_reply(receipts);
       if (!reply) return;
-      const Request request = commands_awaiting_reply_.front();
+      const PendingCommand request = commands_awaiting_reply_.front();
       commands_awaiting_reply_.pop_front();
       handle_reply(request, *reply, receipts);
     }
@@ -99,8 +99,8 @@ class StreamProducer final : public IProducer {
   }
 
  private:
-  enum class CommandKind { xadd, wait, stats, replication };
-  struct Request {
+  enum class CommandKind { xadd, wait, info_stats, info_replication };
+  struct PendingCommand {
     CommandKind command_kind{};
     UnconfirmedMessage sent{};  ///< Only an XADD has a message.
   };
@@ -123,14 +123,14 @@ class StreamProducer final : public IProducer {
     if (required_replicas_ > 0)
       ask(CommandKind::wait, {"WAIT", std::to_string(required_replicas_), milliseconds_text(wait_command_timeout_)});
     if (!primary_) return;
-    ask(CommandKind::stats, {"INFO", "stats"});
-    ask(CommandKind::replication, {"INFO", "replication"});
+    ask(CommandKind::info_stats, {"INFO", "stats"});
+    ask(CommandKind::info_replication, {"INFO", "replication"});
   }
 
   /// Handles the reply to the oldest command. A case returns if a further reply must come before entries can
   /// be confirmed. The last reply of a check, or an XADD's reply if there are no checks, reaches the code
   /// after the switch.
-  void handle_reply(const Request& request, const redisReply& reply, std::vector<Receipt>& receipts) {
+  void handle_reply(const PendingCommand& request, const redisReply& reply, std::vector<Receipt>& receipts) {
     switch (request.command_kind) {
       case CommandKind::xadd:
         if (reply.type != REDIS_REPLY_STRING) return handle_xadd_error(request.sent, error_of(reply), receipts);
@@ -142,10 +142,10 @@ class StreamProducer final : public IProducer {
         handle_wait_reply(reply);
         if (primary_) return;
         break;
-      case CommandKind::stats:
+      case CommandKind::info_stats:
         info_text_ = info_reply_text(reply);
         return;
-      case CommandKind::replication:
+      case CommandKind::info_replication:
         update_primary_info(parse_primary_info(info_text_.append(info_reply_text(reply))));
     }
     is_checking_replication_ = false;
@@ -254,7 +254,7 @@ class StreamProducer final : public IProducer {
   Countdown answer_deadline_{Duration{0}};  ///< If it is over before the next check's answer, the primary is silent.
   Connection connection_{settings_, host_};
   Command command_;
-  std::deque<Request> commands_awaiting_reply_;
+  std::deque<PendingCommand> commands_awaiting_reply_;
   std::vector<std::size_t> unreplicated_tags_;  ///< The primary has these, and the next WAIT or INFO confirms them.
   /// It is thrown once all replies are in, so that entries which Redis has taken meanwhile are not sent again.
   std::string pending_disconnect_reason_;

@@ -57,7 +57,7 @@ void check_redis_durability(const Settings& settings, DurabilityReport& report) 
                        "give the user +info");
   redis::examine_persistence(primary->connection, info, report);
   redis::examine_replicas(settings, primary->connection,
-                          redis::parse_primary_info(info).value_or(redis::PrimaryInfo{}).replicas, report);
+                          redis::parse_primary_info(info).value_or(redis::PrimaryInfo{}).online_replicas, report);
 }
 
 }  // namespace waybill::brokers

@@ -45,7 +45,7 @@ std::optional<bool> is_watched_by_sentinel(const Settings& settings, const Host&
 
 struct OtherHostsSummary {
   OtherPrimaryRelation other_primary{OtherPrimaryRelation::none};
-  std::int64_t replicas{0};
+  std::int64_t replica_count{0};
 };
 
 OtherHostsSummary ask_other_hosts(Settings settings, const Host& own, const PrimaryInfo& primary) {
@@ -55,7 +55,7 @@ OtherHostsSummary ask_other_hosts(Settings settings, const Host& own, const Prim
       if (host.text() == own.text()) continue;
       const auto connection = std::make_unique<Connection>(settings, host);
       const Reply hello = connection->call({"HELLO", "2"});
-      if (value_of(*hello, "role") == "replica") ++others.replicas;
+      if (value_of(*hello, "role") == "replica") ++others.replica_count;
       // The shards of a cluster are all primaries, and its planned failover loses nothing.
       if (value_of(*hello, "role") == "master" && value_of(*hello, "mode") != "cluster")
         others.other_primary =
@@ -120,14 +120,14 @@ bool has_other_primary(const Settings& settings, const Host& host) {
 std::int64_t required_replicas_for_all(const Settings& settings, const Host& host,
                                        const std::optional<PrimaryInfo>& primary) {
   const OtherHostsSummary others = ask_other_hosts(settings, host, primary.value_or(PrimaryInfo{}));
-  FailoverObservation seen{primary.value_or(PrimaryInfo{others.replicas}), others.other_primary};
-  if (seen.primary.replicas == 0 && seen.primary.had_replicas != false)
+  FailoverObservation seen{primary.value_or(PrimaryInfo{others.replica_count}), others.other_primary};
+  if (seen.primary.online_replicas == 0 && seen.primary.had_replicas != false)
     seen.has_sentinel = is_watched_by_sentinel(settings, host);
   const std::lock_guard lock(failover_states().mutex);
   const std::string reason =
       failover_wait_reason(seen, failover_states().by_host[host.text()], std::chrono::steady_clock::now());
   if (!reason.empty()) throw TransportError(reason);
-  return seen.primary.replicas;
+  return seen.primary.online_replicas;
 }
 
 }  // namespace waybill::brokers::redis

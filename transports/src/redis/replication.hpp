@@ -29,7 +29,7 @@ inline constexpr std::chrono::seconds kMaxFailoverDuration{30};
 
 /// What a primary says about its replication. Without the right to INFO, only `replicas` is known.
 struct PrimaryInfo {
-  std::int64_t replicas{0};  ///< Those that are online and not `silent_replicas`. WAIT counts no other.
+  std::int64_t online_replicas{0};  ///< Those that are online and not `silent_replicas`. WAIT counts no other.
   /// Whether a replica was connected lately, as its replication backlog shows.
   std::optional<bool> had_replicas{};
   std::string replication_id{};           ///< Its replication id, which is new after each promotion.
@@ -60,7 +60,7 @@ struct PrimaryInfo {
                       .replica_sync_count = count("sync_full") + count("sync_partial_ok")};
   for (const std::string_view line : detail::split_at('\n', info))
     if (line.starts_with("slave") && line.find("state=online") != std::string_view::npos)
-      ++(replica_lag(line) < kMaxFailoverDuration ? primary.replicas : primary.silent_replicas);
+      ++(replica_lag(line) < kMaxFailoverDuration ? primary.online_replicas : primary.silent_replicas);
   // The backlog outlasts the last replica by an hour. A promoted node has one from its time as a replica.
   const bool is_only_promoted = primary.replica_sync_count == 0 && count("second_repl_offset") > 0;
   primary.had_replicas = count("repl_backlog_active") == 1 && !is_only_promoted;
@@ -92,7 +92,7 @@ struct FailoverObservation {
 
 /// What a process remembers of one host, from connection to connection.
 struct HostFailoverState {
-  std::int64_t replicas{0};  ///< The number of its replicas when it was last trusted.
+  std::int64_t trusted_replica_count{0};  ///< The number of its replicas when it was last trusted.
   /// The observation that last suggested a failover. The wait starts again whenever it changes.
   std::optional<FailoverObservation> suspicious_observation{};
   std::chrono::steady_clock::time_point suspicious_since{};
@@ -102,15 +102,15 @@ struct HostFailoverState {
 [[nodiscard]] inline std::string evidence_of_failover(const FailoverObservation& seen, std::int64_t replicas_before) {
   const PrimaryInfo& primary = seen.primary;
   if (seen.other_primary != OtherPrimaryRelation::none) return "another of the URL's hosts is a primary too";
-  if (primary.replicas < replicas_before)
-    return "it has only " + std::to_string(primary.replicas) + " of its " + std::to_string(replicas_before) +
+  if (primary.online_replicas < replicas_before)
+    return "it has only " + std::to_string(primary.online_replicas) + " of its " + std::to_string(replicas_before) +
            " replicas";
   // A primary without replicas is suspect if it had some lately or a Sentinel watches it, and neither is
   // known to be false. A backup with `redis-cli --rdb` leaves a backlog too, so that alone must not hold up a
   // server without Sentinel.
   const bool is_denied = primary.had_replicas == false || seen.has_sentinel == false;
   const bool is_affirmed = primary.had_replicas == true || seen.has_sentinel == true;
-  return primary.replicas == 0 && is_affirmed && !is_denied ? "it has no replica left" : "";
+  return primary.online_replicas == 0 && is_affirmed && !is_denied ? "it has no replica left" : "";
 }
 
 /// Returns why nothing may be sent to this primary now, or an empty text if it is trusted, and updates `known`. A
@@ -125,15 +125,15 @@ struct HostFailoverState {
   // Redis drops them.
   const std::int64_t silent_replicas = std::exchange(seen.primary.silent_replicas, 0);
   const bool has_waited = silent_replicas > 0 && seen.other_primary == OtherPrimaryRelation::none &&
-                          seen.primary.replicas + silent_replicas >= known.replicas;
-  const std::string evidence = evidence_of_failover(seen, known.replicas);
+                          seen.primary.online_replicas + silent_replicas >= known.trusted_replica_count;
+  const std::string evidence = evidence_of_failover(seen, known.trusted_replica_count);
   if (!evidence.empty() && std::exchange(known.suspicious_observation, seen) != seen) known.suspicious_since = now;
   if (has_waited) known.suspicious_since = now - kMaxFailoverDuration;
   if (!evidence.empty() && now - known.suspicious_since < kMaxFailoverDuration)
     return evidence + ", so a failover may be under way; events wait until that ends, or for " +
            std::to_string(kMaxFailoverDuration.count()) + "s";
   if (evidence.empty()) known.suspicious_observation.reset();
-  known.replicas = seen.primary.replicas;
+  known.trusted_replica_count = seen.primary.online_replicas;
   return {};
 }
 

@@ -23,7 +23,7 @@ class RemotingClient::Connection {
     ++unanswered_request_count_;
   }
 
-  [[nodiscard]] bool idle() const { return unanswered_request_count_ == 0; }
+  [[nodiscard]] bool is_idle() const { return unanswered_request_count_ == 0; }
 
   pollfd write() { return socket_.write(); }
 
@@ -76,7 +76,7 @@ void RemotingClient::poll_connections(Duration wait) {
       one.second->read(responses_);
       return false;
     } catch (const TransportError&) {
-      if (!one.second->idle()) throw;
+      if (!one.second->is_idle()) throw;
       return true;  // brokers close connections that are not used
     }
   });
@@ -117,9 +117,9 @@ TopicRouteCache::Entry TopicRouteCache::query_name_servers(const std::string& to
   for (std::size_t tried = 1;; ++tried) {
     try {
       RemotingClient server(settings_);
-      const Response route =
-          server.await(server.post(settings_.hosts[name_server_index_].text(), {Operation::route, {{"topic", topic}}}));
-      if (route.code != Code::success) return {.refusal = route.reason()};
+      const Response route = server.await(
+          server.post(settings_.hosts[name_server_index_].text(), {RequestCode::get_topic_route, {{"topic", topic}}}));
+      if (route.code != ResponseCode::success) return {.refusal_reason = route.reason()};
       return {queues_of(route.body, access_),
               access_ == Access::write ? "no permission to write" : "no permission to read"};
     } catch (const TransportError&) {

@@ -34,20 +34,20 @@ struct PendingRequest {
 /// Tracks how far one queue has been read.
 struct QueueCursor {
   Queue queue{};
-  std::optional<std::int64_t> committed{};              ///< The broker has this offset.
-  std::int64_t next{PartitionPosition::kOldestOffset};  ///< All before it is acknowledged.
-  std::optional<LastReadMessage> last_read{};           ///< It may lie ahead if the group's offset was set back.
+  std::optional<std::int64_t> committed_offset{};              ///< The broker has this offset.
+  std::int64_t next_offset{PartitionPosition::kOldestOffset};  ///< All before it is acknowledged.
+  std::optional<LastReadMessage> last_read{};                  ///< It may lie ahead if the group's offset was set back.
   std::string undecoded_messages{};
   bool is_last_read_verified{false};  ///< The last-read message was still there after the last pull.
   bool at_end{false};
-  std::optional<PendingRequest> pull{};
-  std::optional<PendingRequest> check{};
+  std::optional<PendingRequest> pending_pull{};
+  std::optional<PendingRequest> pending_verification{};
   Countdown next_recreation_check{kQueueRecreationCheckInterval};
-  std::int64_t end{PartitionPosition::kOldestOffset};  ///< The queue ended here at the last pull.
+  std::int64_t end_offset{PartitionPosition::kOldestOffset};  ///< The queue ended here at the last pull.
 };
 
 std::int64_t offset_in(const Response& response, const std::string& field) {
-  return static_cast<std::int64_t>(response.number(field));
+  return static_cast<std::int64_t>(response.numeric_field(field));
 }
 
 class Consumer final : public IConsumer {
@@ -77,7 +77,7 @@ class Consumer final : public IConsumer {
   void acknowledge_first(std::size_t count) override {
     last_received_.resize(std::min(count, last_received_.size()));
     for (auto& [cursor, last_read] : std::exchange(last_received_, {})) {
-      cursor->next = last_read.offset + 1;
+      cursor->next_offset = last_read.offset + 1;
       cursor->last_read = std::move(last_read);
     }
     commit();
@@ -101,8 +101,8 @@ class Consumer final : public IConsumer {
     for (const Queue& queue : queues_)
       if (queue.address.empty()) reasons.insert("broker " + queue.broker + " has no master");
     for (const QueueCursor& cursor : cursors_)
-      if ((cursor.pull && cursor.pull->warning_deadline.has_expired()) ||
-          (cursor.check && cursor.check->warning_deadline.has_expired()))
+      if ((cursor.pending_pull && cursor.pending_pull->warning_deadline.has_expired()) ||
+          (cursor.pending_verification && cursor.pending_verification->warning_deadline.has_expired()))
         reasons.insert(no_answer_text(cursor));
     std::string text;
     for (const std::string& reason : reasons) text += (text.empty() ? topic_name() + ": " : "; ") + reason;
@@ -113,7 +113,8 @@ class Consumer final : public IConsumer {
     if (cursors_.empty()) return std::nullopt;
     std::uint64_t waiting = 0;
     for (const QueueCursor& cursor : cursors_)
-      if (cursor.end > cursor.next) waiting += static_cast<std::uint64_t>(cursor.end - cursor.next);
+      if (cursor.end_offset > cursor.next_offset)
+        waiting += static_cast<std::uint64_t>(cursor.end_offset - cursor.next_offset);
     return waiting - std::min<std::uint64_t>(waiting, last_received_.size());
   }
 
@@ -129,7 +130,7 @@ class Consumer final : public IConsumer {
     return "broker " + cursor.queue.broker + " does not answer";
   }
 
-  std::uint32_t post(const Queue& queue, Operation operation, Fields fields) {
+  std::uint32_t post(const Queue& queue, RequestCode operation, Fields fields) {
     fields.insert({{"consumerGroup", settings_.options.text("group")},
                    {"topic", settings_.path},
                    {"bname", queue.broker},
@@ -140,7 +141,7 @@ class Consumer final : public IConsumer {
   /// When the queues have changed, begins anew at the committed offsets, or else at those of the checkpoint.
   void restart_if_queues_changed() {
     const TopicRouteCache::Entry& route = route_cache_.find(settings_.path);
-    if (route.queues.empty()) fail(route.refusal);
+    if (route.queues.empty()) fail(route.refusal_reason);
     if (route.queues == queues_) return;
     queues_ = route.queues;
     cursors_.clear();
@@ -153,7 +154,7 @@ class Consumer final : public IConsumer {
       const PartitionPosition& place =
           queue_positions_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
       const auto committed = committed_offset(queue);
-      cursors_.push_back({queue, committed, committed.value_or(place.next), place.last_read});
+      cursors_.push_back({queue, committed, committed.value_or(place.next_offset), place.last_read});
     }
     if (cursors_.empty()) fail("none of its brokers has a master");
   }
@@ -161,9 +162,9 @@ class Consumer final : public IConsumer {
   static std::int32_t number_of(const Queue& queue) { return static_cast<std::int32_t>(queue.number); }
 
   std::optional<std::int64_t> committed_offset(const Queue& queue) {
-    const Response response = brokers_.await(post(queue, Operation::query_offset, {{"setZeroIfNotFound", "false"}}));
-    if (response.code == Code::query_not_found) return std::nullopt;
-    if (response.code != Code::success) fail(response.reason());
+    const Response response = brokers_.await(post(queue, RequestCode::query_offset, {{"setZeroIfNotFound", "false"}}));
+    if (response.code == ResponseCode::query_not_found) return std::nullopt;
+    if (response.code != ResponseCode::success) fail(response.reason());
     return offset_in(response, "offset");
   }
 
@@ -171,19 +172,21 @@ class Consumer final : public IConsumer {
   void commit() {
     std::vector<std::uint32_t> requests;
     for (QueueCursor& cursor : cursors_) {
-      const bool is_behind = cursor.last_read && cursor.last_read->offset < cursor.next;
-      queue_positions_[cursor.queue.broker][number_of(cursor.queue)] = {cursor.next,
+      const bool is_behind = cursor.last_read && cursor.last_read->offset < cursor.next_offset;
+      queue_positions_[cursor.queue.broker][number_of(cursor.queue)] = {cursor.next_offset,
                                                                         is_behind ? cursor.last_read : std::nullopt};
-      if (cursor.is_last_read_verified && std::exchange(cursor.committed, cursor.next) != cursor.next)
+      if (cursor.is_last_read_verified &&
+          std::exchange(cursor.committed_offset, cursor.next_offset) != cursor.next_offset)
         requests.push_back(
-            post(cursor.queue, Operation::update_offset, {{"commitOffset", std::to_string(cursor.next)}}));
+            post(cursor.queue, RequestCode::update_offset, {{"commitOffset", std::to_string(cursor.next_offset)}}));
     }
     for (const std::uint32_t request : requests)
-      if (const Response response = brokers_.await(request); response.code != Code::success) fail(response.reason());
+      if (const Response response = brokers_.await(request); response.code != ResponseCode::success)
+        fail(response.reason());
   }
 
-  PendingRequest pull(const Queue& queue, std::int64_t offset, std::size_t count, bool is_long_poll) {
-    return {post(queue, Operation::pull,
+  PendingRequest send_pull(const Queue& queue, std::int64_t offset, std::size_t count, bool is_long_poll) {
+    return {post(queue, RequestCode::pull,
                  {{"queueOffset", std::to_string(std::max<std::int64_t>(offset, 0))},
                   {"maxMsgNums", std::to_string(count)},
                   {"sysFlag", std::to_string(kPullFlagHasSubscription | (is_long_poll ? kPullFlagLongPoll : 0))},
@@ -197,15 +200,17 @@ class Consumer final : public IConsumer {
   }
 
   void send_due_pulls(QueueCursor& cursor) {
-    if (cursor.check) return;
-    if (!cursor.pull) cursor.pull = pull(cursor.queue, cursor.next, settings_.in_flight, cursor.at_end);
-    if (cursor.at_end && cursor.next_recreation_check.has_expired()) check(cursor);
+    if (cursor.pending_verification) return;
+    if (!cursor.pending_pull)
+      cursor.pending_pull = send_pull(cursor.queue, cursor.next_offset, settings_.in_flight, cursor.at_end);
+    if (cursor.at_end && cursor.next_recreation_check.has_expired()) send_verification(cursor);
   }
 
   /// Checks that the last-read message is still there. Without one, it shows only that the broker answers.
-  void check(QueueCursor& cursor) {
+  void send_verification(QueueCursor& cursor) {
     cursor.next_recreation_check = Countdown{kQueueRecreationCheckInterval};
-    cursor.check = pull(cursor.queue, cursor.last_read ? cursor.last_read->offset : cursor.next, 1, false);
+    cursor.pending_verification =
+        send_pull(cursor.queue, cursor.last_read ? cursor.last_read->offset : cursor.next_offset, 1, false);
   }
 
   void await_answers(Duration wait) {
@@ -216,38 +221,40 @@ class Consumer final : public IConsumer {
         if (asked && asked->failure_deadline.has_expired()) fail(no_answer_text(cursor));
         return nullptr;
       }
-      const Code code = found->second.code;
-      if (code != Code::success && code != Code::pull_not_found && code != Code::pull_again &&
-          code != Code::pull_offset_moved)
+      const ResponseCode code = found->second.code;
+      if (code != ResponseCode::success && code != ResponseCode::pull_not_found && code != ResponseCode::pull_again &&
+          code != ResponseCode::pull_offset_moved)
         fail(found->second.reason());
       asked.reset();
       return &found->second;
     };
     for (QueueCursor& cursor : cursors_) {
-      if (const Response* response = answer_to(cursor, cursor.check)) handle_verification_response(cursor, *response);
-      if (Response* response = answer_to(cursor, cursor.pull)) handle_pull_response(cursor, *response);
+      if (const Response* response = answer_to(cursor, cursor.pending_verification))
+        handle_verification_response(cursor, *response);
+      if (Response* response = answer_to(cursor, cursor.pending_pull)) handle_pull_response(cursor, *response);
     }
     if (ready()) has_reported_recreation_ = false;
   }
 
   void handle_pull_response(QueueCursor& cursor, Response& response) {
     const std::int64_t oldest = offset_in(response, "minOffset");
-    const bool vouched_for = cursor.committed || cursor.last_read;
-    cursor.end = offset_in(response, "maxOffset");
+    const bool vouched_for = cursor.committed_offset || cursor.last_read;
+    cursor.end_offset = offset_in(response, "maxOffset");
     // An offset beyond the queue's end shows a recreated topic. So might one that neither the broker's committed offset
     // nor a last-read message vouches for, and then it is safer to repeat messages than to skip them.
-    if (cursor.next > cursor.end || (!vouched_for && cursor.next > oldest)) return restart_from_beginning(cursor);
-    if (cursor.next != PartitionPosition::kOldestOffset && cursor.next < oldest)
+    if (cursor.next_offset > cursor.end_offset || (!vouched_for && cursor.next_offset > oldest))
+      return restart_from_beginning(cursor);
+    if (cursor.next_offset != PartitionPosition::kOldestOffset && cursor.next_offset < oldest)
       losses_.push_back(loss_to_retention(
-          topic_name() + ", queue " + std::to_string(cursor.queue.number) + " of " + cursor.queue.broker, cursor.next,
-          oldest));
+          topic_name() + ", queue " + std::to_string(cursor.queue.number) + " of " + cursor.queue.broker,
+          cursor.next_offset, oldest));
     cursor.undecoded_messages = std::move(response.body);
-    cursor.next =
-        std::max(oldest, cursor.undecoded_messages.empty() ? offset_in(response, "nextBeginOffset") : cursor.next);
-    cursor.at_end = response.code == Code::pull_not_found;
-    cursor.check.reset();  // one that was asked before this pull says nothing about it
+    cursor.next_offset = std::max(
+        oldest, cursor.undecoded_messages.empty() ? offset_in(response, "nextBeginOffset") : cursor.next_offset);
+    cursor.at_end = response.code == ResponseCode::pull_not_found;
+    cursor.pending_verification.reset();  // one that was asked before this pull says nothing about it
     cursor.is_last_read_verified = !cursor.last_read;
-    if (!cursor.is_last_read_verified) check(cursor);
+    if (!cursor.is_last_read_verified) send_verification(cursor);
   }
 
   void handle_verification_response(QueueCursor& cursor, const Response& response) {
@@ -261,7 +268,7 @@ class Consumer final : public IConsumer {
 
   /// Resets the cursor so that the queue is read from its oldest message, and reports the topic as recreated.
   void restart_from_beginning(QueueCursor& cursor) {
-    cursor = {cursor.queue, cursor.committed};
+    cursor = {cursor.queue, cursor.committed_offset};
     if (!std::exchange(has_reported_recreation_, true)) losses_.push_back(loss_to_recreated_topic(settings_.path));
   }
 

@@ -15,8 +15,9 @@ void check_rocketmq_durability(const Settings& settings, DurabilityReport& repor
        directory.find(is_fixed ? settings.path : rocketmq::kAutoCreateTemplateTopic).queues) {
     if (queue.address.empty() || !asked.insert(queue.address).second) continue;
     rocketmq::RemotingClient broker(settings);
-    const rocketmq::Response config = broker.await(broker.post(queue.address, {rocketmq::Operation::config}));
-    if (config.code != rocketmq::Code::success) throw TransportError(config.reason());
+    const rocketmq::Response config =
+        broker.await(broker.post(queue.address, {rocketmq::RequestCode::get_broker_config}));
+    if (config.code != rocketmq::ResponseCode::success) throw TransportError(config.reason());
     const std::string lines = '\n' + config.body + '\n';
     const auto has = [&](const std::string& line) { return lines.find('\n' + line + '\n') != std::string::npos; };
     if (has("flushDiskType=ASYNC_FLUSH") && has("brokerRole=ASYNC_MASTER"))

@@ -15,12 +15,12 @@ constexpr std::size_t kFrameHeaderReserveBytes = 65536;
 /// connection. `again` only has the message sent once more.
 Receipt::Kind kind_of_refusal(const Response& response) {
   switch (response.code) {
-    case Code::message_illegal:
+    case ResponseCode::message_illegal:
       return Receipt::Kind::rejected;
-    case Code::system_busy:  // a broker drops what has waited for 200 ms, as the end of a large window may
+    case ResponseCode::system_busy:  // a broker drops what has waited for 200 ms, as the end of a large window may
       return response.remark.starts_with("[TIMEOUT_CLEAN_QUEUE]") ? Receipt::Kind::again : Receipt::Kind::no_broker;
-    case Code::flush_disk_timeout:
-    case Code::service_not_available:
+    case ResponseCode::flush_disk_timeout:
+    case ResponseCode::service_not_available:
       return Receipt::Kind::no_broker;
     default:  // Missing replicas belong here too, since other topics may be on other brokers.
       return Receipt::Kind::no_topic;
@@ -42,7 +42,7 @@ class Producer final : public IProducer {
       return add_failure_receipt(sent, Receipt::Kind::rejected, "too large for a frame of 16 MiB");
     const TopicRouteCache::Entry& route = route_cache_.find(message.topic);
     const std::size_t count = route.queues.size();
-    if (count == 0) return add_failure_receipt(sent, Receipt::Kind::no_topic, route.refusal);
+    if (count == 0) return add_failure_receipt(sent, Receipt::Kind::no_topic, route.refusal_reason);
     const Queue& queue =
         route.queues[message.key.empty() ? round_robin_counter_++ % count : queue_of_key(message.key, count)];
     const auto lacks_master = [](const Queue& one) { return one.address.empty(); };
@@ -63,14 +63,14 @@ class Producer final : public IProducer {
                   {"h", "0"},  // the producer's flag
                   {"i", std::move(*properties)},
                   {"n", queue.broker}};
-    unconfirmed_.emplace(brokers_.post(queue.address, {Operation::send, std::move(fields), message.body}), sent);
+    unconfirmed_.emplace(brokers_.post(queue.address, {RequestCode::send, std::move(fields), message.body}), sent);
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     for (const auto& [id, response] : brokers_.exchange(failure_receipts_.empty() ? wait : Duration{0})) {
       const auto sent = unconfirmed_.extract(id);
       if (!sent) continue;
-      if (response.code == Code::success) {
+      if (response.code == ResponseCode::success) {
         receipts.push_back({sent.mapped().tag});
         continue;
       }

@@ -36,10 +36,10 @@ constexpr char kPropertyNameTerminator = '\1', kPropertyValueTerminator = '\2';
 constexpr std::size_t kMaxPropertiesBytes = 32767;
 constexpr std::size_t kMaxQueuesPerTopic = 65536;
 
-[[noreturn]] void malformed() { throw TransportError("the answer is not RocketMQ's remoting protocol"); }
+[[noreturn]] void throw_malformed() { throw TransportError("the answer is not RocketMQ's remoting protocol"); }
 
 std::string_view consume_bytes(std::string_view& bytes, std::size_t size) {
-  if (size > bytes.size()) malformed();
+  if (size > bytes.size()) throw_malformed();
   const std::string_view front = bytes.substr(0, size);
   bytes.remove_prefix(size);
   return front;
@@ -69,7 +69,7 @@ void put_length_prefixed(std::string_view text, std::string& out) {
 }
 
 std::uint32_t integer_of_json(const nlohmann::json& number) {
-  if (!number.is_number_integer()) malformed();
+  if (!number.is_number_integer()) throw_malformed();
   return number.get<std::uint32_t>();
 }
 
@@ -77,16 +77,16 @@ std::uint32_t integer_of_json(const nlohmann::json& number) {
 std::uint32_t read_json_header(std::string_view text, Response& response) try {
   const auto header = nlohmann::json::parse(text);
   response.id = integer_of_json(header.at("opaque"));
-  response.code = static_cast<Code>(integer_of_json(header.at("code")));
+  response.code = static_cast<ResponseCode>(integer_of_json(header.at("code")));
   response.remark = header.value("remark", "");
   response.fields = header.value("extFields", Fields{});
   return integer_of_json(header.at("flag"));
 } catch (const nlohmann::json::exception&) {
-  malformed();
+  throw_malformed();
 }
 
 std::uint32_t read_binary_header(std::string_view header, Response& response) {
-  response.code = static_cast<Code>(consume_big_endian<std::uint16_t>(header));
+  response.code = static_cast<ResponseCode>(consume_big_endian<std::uint16_t>(header));
   consume_bytes(header, 1 + 2);  // language, version
   response.id = consume_big_endian<std::uint32_t>(header);
   const auto flags = consume_big_endian<std::uint32_t>(header);
@@ -130,19 +130,19 @@ std::string inflated_or_unchanged(std::string_view packed) {
   return std::string{packed};
 }
 
-std::string name_of(Code code) {
+std::string name_of(ResponseCode code) {
   switch (code) {
-    case Code::flush_disk_timeout:
+    case ResponseCode::flush_disk_timeout:
       return "not flushed to disk in time";
-    case Code::slave_not_available:
+    case ResponseCode::slave_not_available:
       return "no replica is available";
-    case Code::flush_slave_timeout:
+    case ResponseCode::flush_slave_timeout:
       return "not replicated in time";
-    case Code::message_illegal:
+    case ResponseCode::message_illegal:
       return "too large or illegal";
-    case Code::no_permission:
+    case ResponseCode::no_permission:
       return "wrong login or no permission";
-    case Code::topic_not_exist:
+    case ResponseCode::topic_not_exist:
       return "no such topic";
     default:
       return "response code " + std::to_string(static_cast<int>(code));
@@ -151,12 +151,12 @@ std::string name_of(Code code) {
 
 }  // namespace
 
-std::uint64_t Response::number(const std::string& name) const {
+std::uint64_t Response::numeric_field(const std::string& name) const {
   const auto found = fields.find(name);
-  if (found == fields.end()) malformed();
+  if (found == fields.end()) throw_malformed();
   const std::string& text = found->second;
   std::uint64_t value = 0;
-  if (std::from_chars(text.data(), text.data() + text.size(), value).ec != std::errc{}) malformed();
+  if (std::from_chars(text.data(), text.data() + text.size(), value).ec != std::errc{}) throw_malformed();
   return value;
 }
 
@@ -200,7 +200,7 @@ std::optional<Response> consume_response(std::string_view& bytes) {
   while (bytes.size() >= 4) {
     std::string_view rest = bytes;
     const auto size = consume_big_endian<std::uint32_t>(rest);
-    if (size > kMaxRemotingFrameBytes) malformed();
+    if (size > kMaxRemotingFrameBytes) throw_malformed();
     if (size > rest.size()) break;
     std::string_view frame = consume_length_prefixed<std::uint32_t>(bytes);
     const auto form_and_size = consume_big_endian<std::uint32_t>(frame);
@@ -225,12 +225,12 @@ std::vector<Queue> queues_of(std::string_view route, Access access) try {
           integer_of_json(part.at(access == Access::write ? "writeQueueNums" : "readQueueNums"));
   std::vector<Queue> queues;
   for (const auto& [broker, count] : counts) {
-    if (count > kMaxQueuesPerTopic - queues.size() || broker.size() + masters[broker].size() > 512) malformed();
+    if (count > kMaxQueuesPerTopic - queues.size() || broker.size() + masters[broker].size() > 512) throw_malformed();
     for (std::uint32_t number = 0; number < count; ++number) queues.push_back({broker, masters[broker], number});
   }
   return queues;
 } catch (const nlohmann::json::exception&) {
-  malformed();
+  throw_malformed();
 }
 
 /// Chooses the queue as Java's SelectMessageQueueByHash does. The key is decoded from UTF-8, and a code point above
@@ -274,7 +274,7 @@ PulledMessage consume_pulled_message(std::string_view& bytes) {
   std::string_view record =
       consume_bytes(bytes, consume_big_endian<std::uint32_t>(bytes) - 4U);  // the size counts itself
   const auto magic = consume_big_endian<std::uint32_t>(record);
-  if (magic != kMagic && magic != kMagicOfLongTopic) malformed();
+  if (magic != kMagic && magic != kMagicOfLongTopic) throw_malformed();
   consume_bytes(record, 4 + 4 + 4);  // checksum, queue, the producer's flag
   PulledMessage pulled{.offset = consume_big_endian<std::uint64_t>(record)};
   const auto place_in_log = consume_big_endian<std::uint64_t>(record);

@@ -17,16 +17,16 @@ namespace waybill::brokers::rocketmq {
 /// A server closes the connection on a longer frame.
 inline constexpr std::size_t kMaxRemotingFrameBytes = std::size_t{16} << 20U;
 
-enum class Operation : std::uint16_t {
+enum class RequestCode : std::uint16_t {
   pull = 11,
   query_offset = 14,
   update_offset = 15,
-  config = 26,
-  route = 105,
+  get_broker_config = 26,
+  get_topic_route = 105,
   send = 310
 };
 
-enum class Code {
+enum class ResponseCode {
   success = 0,
   system_busy = 2,
   flush_disk_timeout = 10,
@@ -45,20 +45,20 @@ enum class Code {
 using Fields = std::map<std::string, std::string>;
 
 struct Request {
-  Operation operation{};
+  RequestCode operation{};
   Fields fields{};
   std::string_view body{};
 };
 
 struct Response {
   std::uint32_t id{0};  ///< A response has the id of its request.
-  Code code{};
+  ResponseCode code{};
   std::string remark{};
   Fields fields{};
   std::string body{};
 
   /// Returns the field, which must be a number.
-  [[nodiscard]] std::uint64_t number(const std::string& name) const;
+  [[nodiscard]] std::uint64_t numeric_field(const std::string& name) const;
   /// Returns the code and the remark as text for people.
   [[nodiscard]] std::string reason() const;
 };

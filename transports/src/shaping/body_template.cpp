@@ -4,10 +4,10 @@
 // its work. So the template is rewritten once: each tag's name becomes an index into a table, which says what kind of
 // tag it is, how its value is escaped, and what it costs against the limit on work.
 //
-// TemplateReader does the rewriting. With the bytes 1 and 2 as delimiters, shown here as < and >, the template
+// TemplateCompiler does the rewriting. With the bytes 1 and 2 as delimiters, shown here as < and >, the template
 // `{{#payload.items}}{{sku}}{{/payload.items}}` becomes `<#0><&1></0>`. The `&` turns off the library's own escaping.
-// For each event, EventValues then answers the library's look-ups of those indexes. A "round" is one repetition of a
-// section, for one item of its list.
+// For each event, EventRenderContext then answers the library's look-ups of those indexes. A "round" is one repetition
+// of a section, for one item of its list.
 
 #include "shaping/body_template.hpp"
 
@@ -100,10 +100,10 @@ void find_trailing_commas(std::string_view json, const Drop& drop) {
 }
 
 /// Checks a template and numbers its tags.
-class TemplateReader {
+class TemplateCompiler {
  public:
-  TemplateReader(const std::string& option, const std::string& text, BodyType type)
-      : option_(option), text_(text), is_json_(type == BodyType::json) {
+  TemplateCompiler(const std::string& option, const std::string& text, BodyType type)
+      : option_name_(option), text_(text), is_json_(type == BodyType::json) {
     check_characters();
     mustache::context<std::string> none;
     mustache::context_internal<std::string> state{none};
@@ -112,7 +112,7 @@ class TemplateReader {
     const mustache::parser<std::string> parser{text, state, root, error};
     if (const std::size_t at = error.rfind(" at "); at != std::string::npos)
       fail(std::stoul(error.substr(at + 4)), error.substr(0, at));
-    read(root, 0, false);
+    compile_children(root, 0, false);
     if (!is_json_) return;
     check_json(root, false);
     check_json(root, true);
@@ -126,7 +126,7 @@ class TemplateReader {
   [[noreturn]] void fail(std::size_t at, const std::string& what) const {
     const std::string_view before = std::string_view{text_}.substr(0, at);
     const std::string_view line = before.substr(before.rfind('\n') + 1);
-    throw ConfigError(option_ + ": line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
+    throw ConfigError(option_name_ + ": line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
                       ", column " + std::to_string(utf8_length(line).value_or(line.size()) + 1) + ": " +
                       printable_line(what));
   }
@@ -140,35 +140,35 @@ class TemplateReader {
   }
 
   /// `in_value` says that an enclosing section has a value, whose members are valid names too.
-  void read(const TemplateNode& parent, std::size_t depth, bool in_value) {
+  void compile_children(const TemplateNode& parent, std::size_t depth, bool in_value) {
     for (const TemplateNode& node : parent.children) {
       if (node.is_text()) {
         template_with_tag_indexes += node.text;
-        if (is_json_) std::for_each(node.text.begin(), node.text.end(), [&](char c) { state_.feed(c); });
+        if (is_json_) std::for_each(node.text.begin(), node.text.end(), [&](char c) { json_string_state_.feed(c); });
       } else if (node.tag.type == TagType::partial) {
         fail(node.position, "a template can't include another");
-      } else if (state_.within_escape()) {
+      } else if (json_string_state_.within_escape()) {
         fail(node.position, "a tag within a backslash escape");
       } else if (node.tag.is_section_begin()) {
-        read_section(node, depth, in_value);
+        compile_section(node, depth, in_value);
       } else if (node.tag.type == TagType::variable || node.tag.type == TagType::unescaped_variable) {
         template_with_tag_indexes += "\1&" + add_tag(node, in_value) + "\2";
       }
     }
   }
 
-  void read_section(const TemplateNode& node, std::size_t depth, bool in_value) {
+  void compile_section(const TemplateNode& node, std::size_t depth, bool in_value) {
     if (depth == kMaxNestingDepth)
       fail(node.position, "more than " + std::to_string(depth) + " sections in one another");
     const bool is_inverted = node.tag.type == TagType::section_begin_inverted;
-    const bool in_json_string = state_.is_in_string();
+    const bool in_json_string = json_string_state_.is_in_string();
     const std::string number = add_tag(node, in_value);
     if (is_inverted) inverted_section_names_.insert(node.tag.name);
     template_with_tag_indexes += (is_inverted ? "\1^" : "\1#") + number + "\2";
-    read(node, depth + 1, in_value || !is_inverted);
+    compile_children(node, depth + 1, in_value || !is_inverted);
     template_with_tag_indexes += "\1/" + number + "\2";
     // Else the event would decide whether later values stand in a string.
-    if (state_.is_in_string() != in_json_string || state_.within_escape())
+    if (json_string_state_.is_in_string() != in_json_string || json_string_state_.within_escape())
       fail(node.position, "the quotes in this section are not in pairs");
   }
 
@@ -188,7 +188,7 @@ class TemplateReader {
     const std::size_t length = node.tag.section_text ? node.tag.section_text->size() : 0;
     const MarkupContext markup_context =
         is_json_ ? MarkupContext::text : markup_context_after(template_with_tag_indexes);
-    tags.push_back({node.tag.type, std::move(parts), state_.is_in_string(), markup_context,
+    tags.push_back({node.tag.type, std::move(parts), json_string_state_.is_in_string(), markup_context,
                     kRenderBudgetPerStep + name.size() + length});
     return std::to_string(tags.size() - 1);
   }
@@ -218,17 +218,17 @@ class TemplateReader {
     }
   }
 
-  const std::string& option_;
+  const std::string& option_name_;
   const std::string& text_;
   bool is_json_;
-  JsonStringState state_;
+  JsonStringState json_string_state_;
   std::set<std::string> inverted_section_names_;  ///< names that have an inverted section
 };
 
 /// Presents one event as the library's source of values. It parses only the parts of the payload that are named.
-class EventValues final : public mustache::basic_context<std::string> {
+class EventRenderContext final : public mustache::basic_context<std::string> {
  public:
-  EventValues(const std::vector<TemplateTag>& tags, BodyType type, const Event& event)
+  EventRenderContext(const std::vector<TemplateTag>& tags, BodyType type, const Event& event)
       : tags_(tags),
         type_(type),
         event_json_(to_json(event, false)),
@@ -241,36 +241,37 @@ class EventValues final : public mustache::basic_context<std::string> {
         root[name] = value;
     }
     root["payload"] = detail::trim(event.event_payload);
-    frames_.push_back({event_json_, {}});
+    context_stack_.push_back({event_json_, {}});
   }
 
   const mustache::data* get(const std::string& number) const override {
     const TemplateTag& tag = tags_[std::stoul(number)];
     spend_render_budget(tag.render_cost);
-    const std::string_view value = find(tag.name);
+    const std::string_view value = resolve_name(tag.name);
     if (tag.type == TagType::section_begin_inverted)
       return section_items_of(value).values.empty() ? nullptr : &true_value_;
     if (tag.type == TagType::section_begin) {
-      section_ = {&section_items_of(value), tag.render_cost};
-      return &section_.items->list;
+      next_section_ = {&section_items_of(value), tag.render_cost};
+      return &next_section_.items->list;
     }
     const std::string text = escaped_for_body(value, tag);
     spend_render_budget(std::max(text.size(), value.size()));
-    text_ = mustache::data{text};
-    return &text_;
+    last_value_ = mustache::data{text};
+    return &last_value_;
   }
 
   /// The library calls this at the start of each round, with an item of the list that get() has returned. The items are
   /// dummies, and only their index tells which JSON value is meant.
   void push(const mustache::data* round) override {
-    spend_render_budget(section_.render_cost);
-    const SectionItems& items = *section_.items;
-    frames_.push_back({items.values[static_cast<std::size_t>(round - items.list.list_value().data())], section_});
+    spend_render_budget(next_section_.render_cost);
+    const SectionItems& items = *next_section_.items;
+    context_stack_.push_back(
+        {items.values[static_cast<std::size_t>(round - items.list.list_value().data())], next_section_});
   }
 
   void pop() override {
-    section_ = frames_.back().section;
-    frames_.pop_back();
+    next_section_ = context_stack_.back().section;
+    context_stack_.pop_back();
   }
 
   const mustache::data* get_partial(const std::string&) const override { return nullptr; }
@@ -286,7 +287,7 @@ class EventValues final : public mustache::basic_context<std::string> {
     const SectionItems* items{nullptr};
     std::size_t render_cost{0};
   };
-  struct Frame {
+  struct ContextFrame {
     std::string_view value;
     Section section;
   };
@@ -309,10 +310,10 @@ class EventValues final : public mustache::basic_context<std::string> {
   }
 
   /// As Mustache has it: the innermost value that has the name's first part decides.
-  std::string_view find(const std::vector<std::string>& name) const {
-    if (name.empty()) return frames_.back().value;
+  std::string_view resolve_name(const std::vector<std::string>& name) const {
+    if (name.empty()) return context_stack_.back().value;
     std::string_view value;
-    for (auto frame = frames_.rbegin(); frame != frames_.rend() && value.empty(); ++frame)
+    for (auto frame = context_stack_.rbegin(); frame != context_stack_.rend() && value.empty(); ++frame)
       value = member_of(frame->value, name.front());
     for (std::size_t at = 1; at < name.size(); ++at) value = member_of(value, name[at]);
     return value;
@@ -348,14 +349,14 @@ class EventValues final : public mustache::basic_context<std::string> {
   const std::vector<TemplateTag>& tags_;
   BodyType type_;
   std::string event_json_;
-  std::vector<Frame> frames_;
+  std::vector<ContextFrame> context_stack_;
   const mustache::data true_value_{true};
   // The library's interface is const, though it asks for one value after the other.
   mutable std::uint64_t render_budget_left_;
   mutable std::map<const char*, Members> parsed_objects_;  ///< The key is where their text begins.
   mutable std::map<const char*, SectionItems> section_items_;
-  mutable Section section_;      ///< The rounds of this section begin next.
-  mutable mustache::data text_;  ///< The last value that was asked for.
+  mutable Section next_section_;       ///< The rounds of this section begin next.
+  mutable mustache::data last_value_;  ///< The last value that was asked for.
 };
 
 }  // namespace
@@ -367,7 +368,7 @@ struct BodyTemplate::Compiled {
 };
 
 BodyTemplate::BodyTemplate(const std::string& option, const std::string& text, BodyType type) {
-  TemplateReader reader(option, text, type);
+  TemplateCompiler reader(option, text, type);
   compiled_ = std::make_unique<Compiled>(
       Compiled{type, std::move(reader.tags), mustache::mustache{reader.template_with_tag_indexes}});
 }
@@ -376,7 +377,7 @@ BodyTemplate::~BodyTemplate() = default;
 
 /// Returns the event's new payload. A payload is always JSON, so a body of another type is returned as a JSON string.
 std::string BodyTemplate::render(const Event& event) {
-  EventValues values(compiled_->tags, compiled_->type, event);
+  EventRenderContext values(compiled_->tags, compiled_->type, event);
   const std::string rendered = compiled_->template_with_tag_indexes.render(values);
   if (rendered.size() > kMaxRenderedBodyBytes) throw InvalidEvent("", "template: the body has more than 4 MiB");
   if (compiled_->type != BodyType::json) {

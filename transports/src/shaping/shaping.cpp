@@ -100,7 +100,7 @@ class ShapingSender final : public ForwardingSender {
       BegunEvent* next = ForwardingSender::begin_next();
       if (next == nullptr) break;
       try {
-        return shaped(*next);
+        return make_shaped_copy(*next);
       } catch (const InvalidEvent& error) {
         ForwardingSender::end(*next, Outcome::rejected(error.what()));
       }
@@ -112,7 +112,7 @@ class ShapingSender final : public ForwardingSender {
     if (added_payload_bytes_ > kMaxAddedPayloadBytes) return nullptr;
     BegunEvent* next = ForwardingSender::begin_follower(*static_cast<ShapedEvent&>(last).original);
     try {
-      return next == nullptr ? nullptr : shaped(*next);
+      return next == nullptr ? nullptr : make_shaped_copy(*next);
     } catch (const InvalidEvent&) {
       ForwardingSender::put_back(*next);  // It is rejected when its turn has come.
       return nullptr;
@@ -125,7 +125,7 @@ class ShapingSender final : public ForwardingSender {
   void put_back(BegunEvent& delivery) override { ForwardingSender::put_back(release_shaped_copy(delivery)); }
 
   /// Throws InvalidEvent.
-  BegunEvent* shaped(BegunEvent& original) {
+  BegunEvent* make_shaped_copy(BegunEvent& original) {
     Event copy = rewriter_.apply(*original.event);
     const std::size_t size = copy.event_payload.size();
     ShapedEvent& one = shaped_in_flight_[&original];

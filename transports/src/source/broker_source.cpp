@@ -1,9 +1,9 @@
 // The main loop of a source, which copies messages from a broker, or rows from a database's log, into the store. It
 // receives a batch, stores it, and only then acknowledges it.
 //
-// SourceKind (`kind_`) has what differs between brokers and logs. A "drain" is a run that ends when nothing more comes.
-// A "loss" stands for messages that can no longer be read, as after retention. The source's losses and its "place",
-// which is the consumer's checkpoint, are kept in metadata entries of the store.
+// SourceDescriptor (`descriptor_`) has what differs between brokers and logs. A "drain" is a run that ends when nothing
+// more comes. A "loss" stands for messages that can no longer be read, as after retention. The source's losses and its
+// "place", which is the consumer's checkpoint, are kept in metadata entries of the store.
 
 #include <algorithm>
 #include <atomic>
@@ -28,16 +28,16 @@ namespace {
 /// waits and tries again, except in a drain.
 class BrokerSource final : public IEventSource {
  public:
-  BrokerSource(SourceKind kind, BrokerSourceOptions options, SourceContext context)
-      : kind_(std::move(kind)),
+  BrokerSource(SourceDescriptor kind, BrokerSourceOptions options, SourceContext context)
+      : descriptor_(std::move(kind)),
         options_(std::move(options)),
         context_(std::move(context)),
-        sink_(kind_, options_, context_, [this](const StorageError& error) { return wait_for_store(error); }),
-        health_(kind_.name, kind_.in_flight, kind_.hang_threshold) {}
+        sink_(descriptor_, options_, context_, [this](const StorageError& error) { return wait_for_store(error); }),
+        health_(descriptor_.name, descriptor_.max_batch_messages, descriptor_.hang_threshold) {}
 
   void prepare() noexcept override {
     try {
-      if (kind_.prepare) kind_.prepare(sink_);
+      if (descriptor_.prepare) descriptor_.prepare(sink_);
     } catch (const std::exception& error) {
       log_(LogLevel::warning, error.what());
     }
@@ -47,18 +47,18 @@ class BrokerSource final : public IEventSource {
     try {
       consume();
     } catch (const std::exception& error) {
-      health_.report(error.what(), std::nullopt);
-      health_.end();
+      health_.update_status(error.what(), std::nullopt);
+      health_.note_ended();
       throw;
     }
-    health_.end();
+    health_.note_ended();
   }
 
   void stop() noexcept override { stop_.stop(); }
 
   void finish() noexcept override {
     try {
-      if (consumer_ && kind_.finish) kind_.finish(*consumer_);
+      if (consumer_ && descriptor_.finish) descriptor_.finish(*consumer_);
     } catch (const std::exception& error) {
       log_(LogLevel::warning, std::string{error.what()} + "; the next run may repeat the last events");
     }
@@ -69,8 +69,9 @@ class BrokerSource final : public IEventSource {
   // With a store in memory, a log's events may be delivered only while this relay holds the lease as the log's reader.
   // A source that ends by itself (a drain, or a `count`) stops renewing that lease, but its events must still go out.
   [[nodiscard]] bool allows_delivery() const noexcept override {
-    if (kind_.allows_delivery == nullptr || sink_.is_durable() || is_draining_ || options_.count != 0) return true;
-    return is_open_ && kind_.allows_delivery(*consumer_);
+    if (descriptor_.allows_delivery == nullptr || sink_.is_durable() || is_draining_ || options_.count != 0)
+      return true;
+    return is_open_ && descriptor_.allows_delivery(*consumer_);
   }
 
  private:
@@ -85,7 +86,7 @@ class BrokerSource final : public IEventSource {
       } catch (const TransportError& error) {
         save_progress();
         if (is_draining_) throw;
-        health_.set_denied(dynamic_cast<const SourceDenied*>(&error) != nullptr);
+        health_.set_denied(dynamic_cast<const SourceAccessDenied*>(&error) != nullptr);
         more = back_off(error.what());
       }
     }
@@ -96,7 +97,7 @@ class BrokerSource final : public IEventSource {
     access_metadata([&] { reader = store_origin(sink_.undecorated_store()); });
     access_metadata([&] { stored_position_ = read_source_place(sink_.undecorated_store(), sink_.source()); });
     last_refused_bytes_ = stored_position_.wanted_bytes;
-    consumer_ = kind_.open(sink_, context_, std::move(reader), stored_position_.checkpoint);
+    consumer_ = descriptor_.open_consumer(sink_, context_, std::move(reader), stored_position_.checkpoint);
     is_open_ = true;
     update_store_capacity();
   }
@@ -104,10 +105,11 @@ class BrokerSource final : public IEventSource {
   /// Returns false when the source is done.
   bool receive_and_store_once() {
     const bool was_ready = consumer_->ready();
-    health_.note_call_started(kind_.peer_description);
+    health_.note_call_started(descriptor_.peer_description);
     const Duration wait = was_ready ? kReceiveWait : kReceiveWait / 10;
-    const bool has_taken =
-        kind_.receive_rows != nullptr ? take(kind_.receive_rows(*consumer_, wait)) : take(consumer_->receive(wait));
+    const bool has_taken = descriptor_.receive_rows != nullptr
+                               ? store_received(descriptor_.receive_rows(*consumer_, wait))
+                               : store_received(consumer_->receive(wait));
     const std::string trouble = source_trouble();
     if (!trouble.empty())
       warn(trouble);
@@ -121,15 +123,15 @@ class BrokerSource final : public IEventSource {
     if (!is_draining_) return true;
     // A broker may just be slow to send, so its drain ends only after about one kReceiveWait without a message.
     const bool drained =
-        consumer_->ready() && (kind_.is_ready_only_at_end || now - idle_since_ >= kReceiveWait * 9 / 10);
+        consumer_->ready() && (descriptor_.is_ready_only_at_end || now - idle_since_ >= kReceiveWait * 9 / 10);
     if (drained && !trouble.empty()) throw TransportError(trouble);
     return !drained;
   }
 
   /// Takes a broker's messages or a log's rows. Returns false if there are none.
   template <class Received>
-  bool take(std::vector<Received> batch) {
-    health_.received(batch);
+  bool store_received(std::vector<Received> batch) {
+    health_.note_received(batch);
     save_progress();
     if (batch.empty()) {
       update_store_capacity();
@@ -137,14 +139,14 @@ class BrokerSource final : public IEventSource {
     }
     health_.note_call_started(options_.inbox.empty() ? "its store" : "the receiver of its events or its store");
     try {
-      sink_.take(batch);
+      sink_.store(batch);
     } catch (const StorageError&) {
       acknowledge_stored();
       throw;
     }
     last_refused_bytes_ = 0;
     update_store_capacity();
-    health_.note_call_started(kind_.peer_description);
+    health_.note_call_started(descriptor_.peer_description);
     consumer_->acknowledge();
     save_progress();
     return true;
@@ -164,7 +166,7 @@ class BrokerSource final : public IEventSource {
   }
 
   void update_store_capacity() {
-    store_capacity_left_ = sink_.room(last_refused_bytes_);
+    store_capacity_left_ = sink_.remaining_event_capacity(last_refused_bytes_);
     consumer_->set_room(store_capacity_left_);
   }
 
@@ -182,7 +184,7 @@ class BrokerSource final : public IEventSource {
     SourceStatus& counts = sink_.counts();
     for (const brokers::Loss& loss : losses)
       (loss.count ? counts.lost : counts.uncounted_losses) += loss.count.value_or(1);
-    health_.count(counts);
+    health_.update_counters(counts);
     for (const brokers::Loss& loss : losses) {
       log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
       access_metadata([&] { record_loss(sink_.undecorated_store(), sink_.source(), loss.count, loss.reason); });
@@ -196,7 +198,7 @@ class BrokerSource final : public IEventSource {
   /// account which may only append events can still consume.
   void access_metadata(const std::function<void()>& call) {
     try {
-      sink_.retry(call);
+      sink_.retry_store_call(call);
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::denied) throw;
       if (!std::exchange(is_metadata_denied_, true))
@@ -227,20 +229,21 @@ class BrokerSource final : public IEventSource {
   }
 
   void warn(const std::string& trouble) {
-    if (health_.report(trouble, consumer_ ? consumer_->lag() : std::nullopt)) log_(LogLevel::warning, trouble);
+    if (health_.update_status(trouble, consumer_ ? consumer_->lag() : std::nullopt)) log_(LogLevel::warning, trouble);
   }
 
   [[nodiscard]] std::optional<LogLag> measured_lag() const {
-    return kind_.measured_lag != nullptr ? kind_.measured_lag(*consumer_) : std::nullopt;
+    return descriptor_.measured_lag != nullptr ? descriptor_.measured_lag(*consumer_) : std::nullopt;
   }
 
   void report_healthy() {
-    const bool has_recovered = health_.report("", consumer_->lag(), measured_lag());
-    if (!std::exchange(has_logged_start_, true) || has_recovered) log_(LogLevel::info, "consuming " + kind_.shown);
+    const bool has_recovered = health_.update_status("", consumer_->lag(), measured_lag());
+    if (!std::exchange(has_logged_start_, true) || has_recovered)
+      log_(LogLevel::info, "consuming " + descriptor_.redacted_url);
     backoff_.reset();
   }
 
-  const SourceKind kind_;
+  const SourceDescriptor descriptor_;
   const BrokerSourceOptions options_;
   const SourceContext context_;
   const bool is_draining_{context_.drain};
@@ -261,19 +264,20 @@ class BrokerSource final : public IEventSource {
 
 }  // namespace
 
-SourceKind broker_source_kind(const Url& url) {
+SourceDescriptor describe_broker_source(const Url& url) {
   const brokers::Broker& broker = brokers::broker_of(url);
   const auto reader = std::make_shared<const MessageReader>(broker, url);
-  SourceKind kind{.name = source_name(url), .shown = url.redacted(), .peer_description = "its broker"};
-  if (!reader->takes_any()) kind.unreadable_message_hint = "; accept=any in the URL makes an event of any message";
-  kind.read = std::bind_front(&MessageReader::read, reader);
-  kind.open = [&broker, url](MessageSink&, const SourceContext&, std::string name, std::string checkpoint) {
+  SourceDescriptor kind{.name = source_name(url), .redacted_url = url.redacted(), .peer_description = "its broker"};
+  if (!reader->accepts_any_message())
+    kind.unreadable_message_hint = "; accept=any in the URL makes an event of any message";
+  kind.read_message = std::bind_front(&MessageReader::read, reader);
+  kind.open_consumer = [&broker, url](MessageSink&, const SourceContext&, std::string name, std::string checkpoint) {
     return brokers::make_consumer(broker, url, std::move(name), std::move(checkpoint));
   };
   return kind;
 }
 
-Source make_source(SourceKind kind, BrokerSourceOptions options) {
+Source make_source(SourceDescriptor kind, BrokerSourceOptions options) {
   if (options.inbox.empty() == static_cast<bool>(options.on_new))
     throw ConfigError("a source needs both `inbox` and `on_new`, or neither");
   return [kind = std::move(kind), options = std::move(options)](const SourceContext& context) {
@@ -286,8 +290,8 @@ Source make_source(SourceKind kind, BrokerSourceOptions options) {
 waybill::Source waybill::broker_source(BrokerSourceOptions options) {
   const Url url = Url::parse(options.url);
   const brokers::Settings settings = brokers::settings_of(brokers::broker_of(url), brokers::Role::consumer, url);
-  input::SourceKind kind = input::broker_source_kind(url);
-  kind.in_flight = settings.in_flight;
+  input::SourceDescriptor kind = input::describe_broker_source(url);
+  kind.max_batch_messages = settings.in_flight;
   kind.hang_threshold = settings.connect_timeout + settings.timeout;
   return input::make_source(std::move(kind), std::move(options));
 }

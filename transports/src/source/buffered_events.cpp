@@ -14,7 +14,7 @@ namespace waybill::input {
 BufferedEvents::BufferedEvents(IEventRepository& store, const std::string& source)
     : store_(store), metadata_name_(notes::named(notes::kBuffered, source)) {
   std::istringstream left(notes::kBuffered.with_name(metadata_name_).read(store_));
-  for (Range range{}; left >> range.first >> range.last;) own_id_ranges_.push_back(range);
+  for (EventIdRange range{}; left >> range.first >> range.last;) own_id_ranges_.push_back(range);
 }
 
 void BufferedEvents::add(std::int64_t id) {
@@ -67,7 +67,7 @@ bool BufferedEvents::discard_own_events() {
 
 void BufferedEvents::save_for_next_run() {
   std::string text;
-  for (const Range& range : own_id_ranges_)
+  for (const EventIdRange& range : own_id_ranges_)
     text += std::to_string(range.first) + ' ' + std::to_string(range.last) + ' ';
   notes::kBuffered.with_name(metadata_name_).write(store_, text);
 }

@@ -33,7 +33,7 @@ class BufferedEvents {
   void compact();
 
  private:
-  struct Range {
+  struct EventIdRange {
     std::int64_t first;
     std::int64_t last;
   };
@@ -47,7 +47,7 @@ class BufferedEvents {
 
   IEventRepository& store_;
   const std::string metadata_name_;
-  std::vector<Range> own_id_ranges_;
+  std::vector<EventIdRange> own_id_ranges_;
   std::size_t range_count_at_last_scan_{0};
 };
 

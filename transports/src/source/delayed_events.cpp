@@ -41,38 +41,38 @@ Timestamp due_time_of_deleted_row(const Event& event, Timestamp stored, Timestam
 
 }  // namespace
 
-DelayedEvents::DelayedEvents(IEventRepository& store, const std::string& source)
+DelayedEventSyncer::DelayedEventSyncer(IEventRepository& store, const std::string& source)
     : store_(store), metadata_name_(log_delays_name(source)), reference_prefix_(source + LogRow::kDelayed) {
-  refresh();
+  reload_delayed_flag();
 }
 
-void DelayedEvents::refresh() {
+void DelayedEventSyncer::reload_delayed_flag() {
   has_seen_delayed_events_ = has_seen_delayed_events_ || !read_source_place(store_, metadata_name_).checkpoint.empty();
 }
 
-void DelayedEvents::note_if_any_delayed(std::span<const LogEvent> rows) {
+void DelayedEventSyncer::note_if_any_delayed(std::span<const LogEvent> rows) {
   const auto is_delayed = [&](const LogEvent& row) { return row.reference.starts_with(reference_prefix_); };
   if (has_seen_delayed_events_ || std::none_of(rows.begin(), rows.end(), is_delayed)) return;
   write_source_place(store_, metadata_name_, {"yes"});
   has_seen_delayed_events_ = true;
 }
 
-bool DelayedEvents::start_poll_if_due() {
+bool DelayedEventSyncer::start_poll_if_due() {
   if (steady_time() - polled_at_ < kPollInterval) return false;
   polled_at_ = steady_time();
   return true;
 }
 
-void DelayedEvents::sync_with_rows(const LookUpRowStates& look_up) {
+void DelayedEventSyncer::sync_with_rows(const LookUpRowStates& look_up) {
   if (!has_seen_delayed_events_ || (has_synced_since_postponing_ && !start_poll_if_due())) return;
   const Timestamp now = store_.now();
   // The first poll, and the first after an outage, covers all events that may have been postponed.
   if (!has_synced_since_postponing_)
     for_all_due_before(now + 2 * kPostponeDuration, [&](const Events& some) { apply_row_changes(some, look_up); });
   has_synced_since_postponing_ = true;
-  Events imminent = only_delayed_before(store_.sample_backlog(kMaxImminentEvents), now + kImminentDueWindow);
+  Events imminent = filter_delayed_due_before(store_.sample_backlog(kMaxImminentEvents), now + kImminentDueWindow);
   apply_row_changes(imminent, look_up);
-  Events others = only_delayed_before(next_pending_page(sweep_cursor_), Timestamp::max());
+  Events others = filter_delayed_due_before(next_pending_page(sweep_cursor_), Timestamp::max());
   // The imminent ones were just compared, unless there were too many for the sample.
   std::erase_if(others, [&](const Event& one) {
     return *one.next_retry_time < now + kImminentDueWindow && imminent.size() < kMaxImminentEvents;
@@ -83,7 +83,7 @@ void DelayedEvents::sync_with_rows(const LookUpRowStates& look_up) {
 // Compares the events of rows whose deletion the log has shown. An event nearly always has the number that its row
 // gives, and is found by that. But a number that is only the row's key, as `home` indicates, may have got a suffix
 // (RowEventNumberAssigner), and then all pending events must be searched.
-void DelayedEvents::sync_deleted_rows(std::span<const LogEvent> rows, const LookUpRowStates& look_up) {
+void DelayedEventSyncer::sync_deleted_rows(std::span<const LogEvent> rows, const LookUpRowStates& look_up) {
   if (!has_seen_delayed_events_) return;
   Events found;
   std::set<std::string> searched;
@@ -99,7 +99,7 @@ void DelayedEvents::sync_deleted_rows(std::span<const LogEvent> rows, const Look
     else if (is_its_event)
       found.push_back(*std::move(event));
   }
-  apply_row_changes(only_delayed_before(std::move(found), Timestamp::max()), look_up);
+  apply_row_changes(filter_delayed_due_before(std::move(found), Timestamp::max()), look_up);
   if (searched.empty()) return;
   for_all_due_before(Timestamp::max(), [&](Events some) {
     std::erase_if(some, [&](const Event& one) {
@@ -109,7 +109,7 @@ void DelayedEvents::sync_deleted_rows(std::span<const LogEvent> rows, const Look
   });
 }
 
-void DelayedEvents::postpone_imminent() {
+void DelayedEventSyncer::postpone_imminent() {
   if (!has_seen_delayed_events_ ||
       (!std::exchange(has_synced_since_postponing_, false) && steady_time() - polled_at_ < kPostponeDuration / 4))
     return;
@@ -125,7 +125,7 @@ void DelayedEvents::postpone_imminent() {
 // Keeps this source's delayed events that were never claimed (`version` is 0) and are due before `until`.
 // `waybill send` sets an event's due time to its update time. Such an event is left out, so that the row can't
 // override the operator.
-DelayedEvents::Events DelayedEvents::only_delayed_before(Events events, Timestamp until) const {
+DelayedEventSyncer::Events DelayedEventSyncer::filter_delayed_due_before(Events events, Timestamp until) const {
   std::erase_if(events, [&](const Event& one) {
     return one.publish_status != Status::pending || one.version != 0 || !one.next_retry_time ||
            *one.next_retry_time >= until || *one.next_retry_time == one.update_time ||
@@ -134,7 +134,7 @@ DelayedEvents::Events DelayedEvents::only_delayed_before(Events events, Timestam
   return events;
 }
 
-DelayedEvents::Events DelayedEvents::next_pending_page(std::optional<std::int64_t>& after) {
+DelayedEventSyncer::Events DelayedEventSyncer::next_pending_page(std::optional<std::int64_t>& after) {
   EventFilter pending;
   pending.statuses = {Status::pending};
   Events events = store_.query(pending, {.limit = kPendingEventsPerPage, .after_id = after, .payloads = false});
@@ -142,15 +142,15 @@ DelayedEvents::Events DelayedEvents::next_pending_page(std::optional<std::int64_
   return events;
 }
 
-void DelayedEvents::for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work) {
+void DelayedEventSyncer::for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work) {
   std::optional<std::int64_t> after;
-  do work(only_delayed_before(next_pending_page(after), until));
+  do work(filter_delayed_due_before(next_pending_page(after), until));
   while (after);
 }
 
 /// Looks up the events' rows. It cancels the events whose rows are no longer wanted, and gives the others their rows'
 /// due times. The changes are grouped by the new time, with nullopt for a cancellation.
-void DelayedEvents::apply_row_changes(const Events& events, const LookUpRowStates& look_up) {
+void DelayedEventSyncer::apply_row_changes(const Events& events, const LookUpRowStates& look_up) {
   if (events.empty()) return;
   std::vector<std::string> references;
   for (const Event& event : events) references.push_back(detail::row_header(event));
@@ -172,7 +172,7 @@ void DelayedEvents::apply_row_changes(const Events& events, const LookUpRowState
 }
 
 /// Sets the events' due time, or cancels them if `due` is nullopt.
-void DelayedEvents::reschedule_or_cancel(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
+void DelayedEventSyncer::reschedule_or_cancel(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
   const bool takes_ids = store_.consuming() != nullptr || store_.store_traits().is_in_memory;
   for (std::span rest(events); !rest.empty();) {
     const auto part = rest.first(takes_ids ? std::min(kPendingEventsPerPage, rest.size()) : 1);

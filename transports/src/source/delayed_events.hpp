@@ -17,18 +17,18 @@ namespace waybill::input {
 /// the events that are about to be due, so that none goes out that may have been cancelled.
 ///
 /// It makes no queries until the source has had its first delayed event.
-class DelayedEvents {
+class DelayedEventSyncer {
  public:
   static constexpr Duration kPollInterval = std::chrono::milliseconds{400};
   /// Returns the state of each row, or nullopt where the table can't tell. A row is named by its "reference", a text
   /// that its event keeps in a header (LogRow::kReference).
   using LookUpRowStates = std::function<std::vector<std::optional<RowState>>(std::span<const std::string>)>;
 
-  DelayedEvents(IEventRepository& store, const std::string& source);
+  DelayedEventSyncer(IEventRepository& store, const std::string& source);
 
   [[nodiscard]] bool has_seen_delayed_events() const noexcept { return has_seen_delayed_events_; }
   /// Learns whether another relay has stored delayed events meanwhile.
-  void refresh();
+  void reload_delayed_flag();
   /// Notes whether one of the rows is delayed. Call it before the rows are stored.
   void note_if_any_delayed(std::span<const LogEvent> rows);
   /// Compares the events that are due next, and a page of the others, with their rows. It does so once per
@@ -45,7 +45,7 @@ class DelayedEvents {
 
   [[nodiscard]] bool start_poll_if_due();
   /// Returns those of the events that are this source's delayed ones, have not been tried, and are due before `until`.
-  [[nodiscard]] Events only_delayed_before(Events events, Timestamp until) const;
+  [[nodiscard]] Events filter_delayed_due_before(Events events, Timestamp until) const;
   /// Returns the next page of pending events after the id `after`, and advances `after`. At the end it resets it.
   [[nodiscard]] Events next_pending_page(std::optional<std::int64_t>& after);
   void for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work);

@@ -1,11 +1,11 @@
 // Implements the option delete_after: it finds the rows of the application's table whose events have been delivered,
-// and has them deleted. DeliveredRows does so for a store that keeps its finished events, and RowsOfPurgedEvents for a
-// store that purges them.
+// and has them deleted. DeliveredRowEraser does so for a store that keeps its finished events, and PurgedEventRowEraser
+// for a store that purges them.
 //
-// An event names its row by a "reference", a text that it keeps in a header (row_header()). DeliveredRows goes through
-// the events once in the order of their ids, and remembers the ranges of ids whose rows have to wait. It rescans each
-// range after a growing pause, and saves the id before the first range, from which a restart continues.
-// RowsOfPurgedEvents remembers each row as it is read, and deletes it once its event has left the store.
+// An event names its row by a "reference", a text that it keeps in a header (row_header()). DeliveredRowEraser goes
+// through the events once in the order of their ids, and remembers the ranges of ids whose rows have to wait. It
+// rescans each range after a growing pause, and saves the id before the first range, from which a restart continues.
+// PurgedEventRowEraser remembers each row as it is read, and deletes it once its event has left the store.
 
 #include "source/delivered_rows.hpp"
 
@@ -49,14 +49,14 @@ std::optional<Timestamp> row_deletion_time(const Event& event, bool awaits_subsc
   return awaits_subscription ? std::max(event.update_time + age, later) : event.update_time + age;
 }
 
-DeliveredRows::DeliveredRows(IEventRepository& store, const std::string& source, Duration age)
+DeliveredRowEraser::DeliveredRowEraser(IEventRepository& store, const std::string& source, Duration age)
     : store_(store),
       metadata_name_(log_cleaning_name(source)),
       reference_prefix_(source + ' '),
       delete_after_(age),
       min_recheck_interval_(std::max<Duration>(age / 100, std::chrono::milliseconds{500})) {}
 
-bool DeliveredRows::erase_some_due_rows(const EraseRows& erase) {
+bool DeliveredRowEraser::erase_some_due_rows(const EraseRows& erase) {
   if (!has_loaded_checkpoint_)
     highest_scanned_id_ = saved_checkpoint_ =
         detail::parse_number<std::int64_t>(read_source_place(store_, metadata_name_).checkpoint);
@@ -75,13 +75,13 @@ bool DeliveredRows::erase_some_due_rows(const EraseRows& erase) {
   return has_new || has_due;
 }
 
-void DeliveredRows::make_all_ranges_due() {
-  for (Range& range : waiting_ranges_) range.due = {};
+void DeliveredRowEraser::make_all_ranges_due() {
+  for (EventIdRange& range : waiting_ranges_) range.next_scan_at = {};
 }
 
 /// Deletes the rows of those events that are due for it. Returns the ranges of the events whose rows are left.
-DeliveredRows::Ranges DeliveredRows::erase_due_rows_of(std::span<const Event> events, Duration rescan_interval,
-                                                       const EraseRows& erase) {
+DeliveredRowEraser::Ranges DeliveredRowEraser::erase_due_rows_of(std::span<const Event> events,
+                                                                 Duration rescan_interval, const EraseRows& erase) {
   std::vector<Event> ours;
   for (const Event& event : events)
     if (detail::row_header(event).starts_with(reference_prefix_)) ours.push_back(event);
@@ -114,12 +114,12 @@ DeliveredRows::Ranges DeliveredRows::erase_due_rows_of(std::span<const Event> ev
     follows_waiting = waits;
     if (!waits) continue;
     left.back().last = event.id;
-    left.back().due = std::min(left.back().due, std::max(*due, now + rescan_interval));
+    left.back().next_scan_at = std::min(left.back().next_scan_at, std::max(*due, now + rescan_interval));
   }
   return left;
 }
 
-bool DeliveredRows::scan_new_events(const EraseRows& erase) {
+bool DeliveredRowEraser::scan_new_events(const EraseRows& erase) {
   const std::vector<Event> events =
       store_.query({}, {.limit = kEventsPerScan, .after_id = highest_scanned_id_, .payloads = false});
   if (events.empty()) return false;
@@ -130,14 +130,15 @@ bool DeliveredRows::scan_new_events(const EraseRows& erase) {
 }
 
 /// Scans the range that has been due for the longest time. Returns false if none is due.
-bool DeliveredRows::rescan_due_range(const EraseRows& erase) {
+bool DeliveredRowEraser::rescan_due_range(const EraseRows& erase) {
   const Timestamp now = store_.now();
   // If the clock has been set back since a range was scanned, its due time is meaningless, and it is due at once.
-  const auto due_of = [&](const Range& one) {
-    return one.scanned_at > now + kDefaultMaxRescanInterval ? Timestamp{} : one.due;
+  const auto due_of = [&](const EventIdRange& one) {
+    return one.scanned_at > now + kDefaultMaxRescanInterval ? Timestamp{} : one.next_scan_at;
   };
-  const auto range = std::min_element(waiting_ranges_.begin(), waiting_ranges_.end(),
-                                      [&](const Range& a, const Range& b) { return due_of(a) < due_of(b); });
+  const auto range =
+      std::min_element(waiting_ranges_.begin(), waiting_ranges_.end(),
+                       [&](const EventIdRange& a, const EventIdRange& b) { return due_of(a) < due_of(b); });
   if (range == waiting_ranges_.end() || due_of(*range) > now) return false;
   const auto limit =
       static_cast<std::size_t>(std::min<std::uint64_t>(kEventsPerScan - 1, id_distance(range->first, range->last)) + 1);
@@ -153,20 +154,20 @@ bool DeliveredRows::rescan_due_range(const EraseRows& erase) {
 }
 
 // Merging two ranges only costs a rescan of the events between them, so the pair with the shortest span is merged.
-void DeliveredRows::merge_excess_ranges() {
+void DeliveredRowEraser::merge_excess_ranges() {
   while (waiting_ranges_.size() > kMaxWaitingRanges) {
     const auto length = [](auto one) { return id_distance(one->first, one[1].last); };
     auto best = waiting_ranges_.begin();
     for (auto one = best; one + 1 != waiting_ranges_.end(); ++one)
       if (length(one) < length(best)) best = one;
-    const Range& next = best[1];
-    *best = {best->first, next.last, std::max(best->scanned_at, next.scanned_at), std::min(best->due, next.due),
-             std::min(best->rescan_interval, next.rescan_interval)};
+    const EventIdRange& next = best[1];
+    *best = {best->first, next.last, std::max(best->scanned_at, next.scanned_at),
+             std::min(best->next_scan_at, next.next_scan_at), std::min(best->rescan_interval, next.rescan_interval)};
     waiting_ranges_.erase(best + 1);
   }
 }
 
-void RowsOfPurgedEvents::add(std::span<const LogEvent> rows) {
+void PurgedEventRowEraser::add(std::span<const LogEvent> rows) {
   for (const LogEvent& row : rows) {
     if (row.reference.empty()) continue;
     EventContent stored;
@@ -176,7 +177,7 @@ void RowsOfPurgedEvents::add(std::span<const LogEvent> rows) {
   }
 }
 
-void RowsOfPurgedEvents::note_stored(bool has_refused_some) {
+void PurgedEventRowEraser::note_stored(bool has_refused_some) {
   if (has_refused_some && !rows_being_stored_.empty()) {
     std::unordered_set<std::string> found;
     for_each_event([&](const Event& event) { found.insert(detail::row_header(event)); });
@@ -186,7 +187,7 @@ void RowsOfPurgedEvents::note_stored(bool has_refused_some) {
   rows_being_stored_.clear();
 }
 
-void RowsOfPurgedEvents::for_each_event(const std::function<void(const Event&)>& visit) {
+void PurgedEventRowEraser::for_each_event(const std::function<void(const Event&)>& visit) {
   for (Page page{.limit = kEventsPerScan, .after_id = {}, .payloads = false};;) {
     const std::vector<Event> events = store_.query({}, page);
     if (events.empty()) return;
@@ -197,7 +198,7 @@ void RowsOfPurgedEvents::for_each_event(const std::function<void(const Event&)>&
 
 /// Returns and forgets the rows for which the store has no event any more, neither with their reference nor
 /// with their number.
-RowsOfPurgedEvents::References RowsOfPurgedEvents::take_due_rows() {
+PurgedEventRowEraser::References PurgedEventRowEraser::take_due_rows() {
   if (rows_with_stored_events_.empty()) return {};
   std::unordered_set<std::string> needed;
   for_each_event([&](const Event& event) { needed.insert({event.event_no, detail::row_header(event)}); });
@@ -212,7 +213,7 @@ RowsOfPurgedEvents::References RowsOfPurgedEvents::take_due_rows() {
 
 // Deletes the rows that have just become due, and then the lists whose deletion has failed before. A list that fails
 // goes to the end, so each is tried in its turn. Lists beyond `max_retry_list_bytes_` are given up.
-void RowsOfPurgedEvents::erase_due(const EraseRows& erase) {
+void PurgedEventRowEraser::erase_due(const EraseRows& erase) {
   is_error_transient_ = true;
   std::size_t bytes = 0;
   for (const References& some : deletion_batches_) bytes += bytes_of(some);

@@ -29,28 +29,28 @@ using EraseRows = std::function<void(std::span<const std::string>)>;
 /// events each time would cost too much. So this goes through the events once, and remembers the ranges of ids whose
 /// rows have to wait. It rescans each range after a growing pause, and merges neighbours to bound its memory. The store
 /// keeps the id before the first range, from which a restart continues.
-class DeliveredRows {
+class DeliveredRowEraser {
  public:
   static constexpr std::size_t kMaxWaitingRanges = 2048;
 
-  DeliveredRows(IEventRepository& store, const std::string& source, Duration age);
+  DeliveredRowEraser(IEventRepository& store, const std::string& source, Duration age);
 
   /// Deletes some of the rows that are due. Returns whether there may be more.
   bool erase_some_due_rows(const EraseRows& erase);
   /// Makes the next calls of erase_some_due_rows() check all waiting ranges, without the usual pauses.
   void make_all_ranges_due();
-  [[nodiscard]] std::size_t waiting_ranges() const noexcept { return waiting_ranges_.size(); }
+  [[nodiscard]] std::size_t waiting_range_count() const noexcept { return waiting_ranges_.size(); }
 
  private:
   /// Events with ids from `first` to `last`, some of whose rows have to wait.
-  struct Range {
+  struct EventIdRange {
     std::int64_t first;
     std::int64_t last;
     Timestamp scanned_at;      ///< When the range was last scanned.
-    Timestamp due;             ///< When it is to be scanned again.
+    Timestamp next_scan_at;    ///< When it is to be scanned again.
     Duration rescan_interval;  ///< It grows with each scan, so that a backlog which does not move costs little.
   };
-  using Ranges = std::vector<Range>;
+  using Ranges = std::vector<EventIdRange>;
 
   [[nodiscard]] Ranges erase_due_rows_of(std::span<const Event> events, Duration rescan_interval,
                                          const EraseRows& erase);
@@ -74,10 +74,10 @@ class DeliveredRows {
 /// Finds the rows to delete for a store in memory. Thread-confined. Such a store purges each event as soon as it is
 /// delivered everywhere, so the event's reference would be gone when it is needed. This class therefore remembers each
 /// row as it is read, and deletes it when its event has left the store.
-class RowsOfPurgedEvents {
+class PurgedEventRowEraser {
  public:
   /// `most_bytes` limits the memory for the references of rows whose deletion has failed. The excess is given up.
-  RowsOfPurgedEvents(IEventRepository& store, std::size_t most_bytes)
+  PurgedEventRowEraser(IEventRepository& store, std::size_t most_bytes)
       : store_(store), max_retry_list_bytes_(most_bytes) {}
 
   /// Remembers the rows. Call it before they are stored.

@@ -24,10 +24,10 @@ class DurableLogConsumer final : public LogConsumer {
   std::size_t wait_for_room(Duration /*wait*/) override { return SIZE_MAX; }
 
   // Another relay may have read on while this one was not connected.
-  void on_became_reader(DelayedEvents& delayed) override {
+  void on_became_reader(DelayedEventSyncer& delayed) override {
     std::string noted;
-    sink().retry([&] { noted = read_source_place(sink().undecorated_store(), metadata_name_).checkpoint; });
-    sink().retry([&] { delayed.refresh(); });
+    sink().retry_store_call([&] { noted = read_source_place(sink().undecorated_store(), metadata_name_).checkpoint; });
+    sink().retry_store_call([&] { delayed.reload_delayed_flag(); });
     positions_.on_metadata_read(noted);
   }
 
@@ -48,7 +48,7 @@ class DurableLogConsumer final : public LogConsumer {
   // proves a gap.
   void write_position(const std::string& position) override {
     if (positions_.position_in_metadata() != position) {
-      sink().retry([&] { write_source_place(sink().undecorated_store(), metadata_name_, {position}); });
+      sink().retry_store_call([&] { write_source_place(sink().undecorated_store(), metadata_name_, {position}); });
       positions_.on_metadata_written(position);
     }
     LogConsumer::write_position(position);
@@ -58,10 +58,11 @@ class DurableLogConsumer final : public LogConsumer {
   void save_and_track_delivery() {
     const bool has_unsaved_progress = positions_.has_unsaved_progress();
     // The store may hold undelivered events of an earlier run, so the first position is treated as if it followed rows.
-    const bool has_rows = positions_.safe().rows != positions_.saved().rows || positions_.saved().position.empty();
-    save();
+    const bool has_rows =
+        positions_.safe_to_save().row_count != positions_.saved().row_count || positions_.saved().position.empty();
+    save_position();
     // The size is only a flag here. With 0, the position counts as delivered as soon as the previous one does.
-    if (has_unsaved_progress) run_best_effort([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
+    if (has_unsaved_progress) run_best_effort([&] { undelivered_batches_.add(positions_.saved(), has_rows ? 1 : 0); });
   }
 
   /// Tells the position record up to which saved position all events are delivered.
@@ -71,9 +72,9 @@ class DurableLogConsumer final : public LogConsumer {
     const LogProgress before = positions_.reported();
     LogProgress delivered = before;
     run_best_effort([&] {
-      (void)undelivered_.refresh();
+      (void)undelivered_batches_.refresh_and_get_free_bytes();
       // An event's status does not show whether subscriptions have got it, so with any of them nothing is reported.
-      if (notes::kSubscriptions.read(sink().undecorated_store()).empty()) delivered = undelivered_.delivered();
+      if (notes::kSubscriptions.read(sink().undecorated_store()).empty()) delivered = undelivered_batches_.delivered();
     });
     positions_.note_reported(delivered, now);
     if (delivered.position != before.position)
@@ -83,7 +84,7 @@ class DurableLogConsumer final : public LogConsumer {
   const std::string metadata_name_{log_place_name(sink().source())};
   DurablePositions positions_;
   /// It has an entry for each position that was saved.
-  UndeliveredBatches undelivered_{sink().undecorated_store(), SIZE_MAX};
+  UndeliveredBatches undelivered_batches_{sink().undecorated_store(), SIZE_MAX};
 };
 
 }  // namespace

@@ -8,8 +8,8 @@
 //
 // A lock on the server lets one relay read the log, while others stand by. With a store in memory, the reader may
 // deliver only while it holds a lease, which it renews by asking the server whether it still has the lock. `reader_` is
-// the connection that streams the log, and `idle_reader_` holds the lock in its place while nothing is read. Any error
-// in call_log_translating_errors() discards both, and the next call connects again.
+// the connection that streams the log, and `lock_holding_reader_` holds the lock in its place while nothing is read.
+// Any error in call_log_translating_errors() discards both, and the next call connects again.
 
 #include "source/log_consumer.hpp"
 
@@ -52,9 +52,9 @@ LogConsumer::LogConsumer(Dependencies setting, PositionKeeper keeper)
     : dependencies_(std::move(setting)),
       position_keeper_(keeper),
       reader_identity_(new_reader_identity(sink().undecorated_store(), dependencies_.origin)) {
-  sink().retry([&] { delayed_events_.emplace(sink().undecorated_store(), sink().source()); });
+  sink().retry_store_call([&] { delayed_event_syncer_.emplace(sink().undecorated_store(), sink().source()); });
   if (const std::optional<Duration> age = settings().delete_after; age && !purges_events())
-    delivered_rows_.emplace(sink().undecorated_store(), sink().source(), *age);
+    row_eraser_.emplace(sink().undecorated_store(), sink().source(), *age);
 }
 
 bool LogConsumer::purges_events() const {
@@ -69,20 +69,20 @@ std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
 
 std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
   const ScopedFlag receiving(is_receiving_);
-  if (delayed_events_->has_seen_delayed_events()) wait = std::min(wait, DelayedEvents::kPollInterval / 4);
+  if (delayed_event_syncer_->has_seen_delayed_events()) wait = std::min(wait, DelayedEventSyncer::kPollInterval / 4);
   const std::size_t room = wait_for_room(wait);
   // The source counts as behind until the next batch shows otherwise, since the log may have grown meanwhile.
   if (lag_) lag_ = {true, {}, lag_->bytes, lag_->held_bytes};
 
   close_stream_if_idle();
   if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kReconnectAfterTrouble) reader_.reset();
-  if (!reader_ && (room > 0 || delayed_events_->has_seen_delayed_events())) connect();
+  if (!reader_ && (room > 0 || delayed_event_syncer_->has_seen_delayed_events())) connect();
   if (needs_lease()) renew_lease();
   if (!maintain_buffer() || !reader_) return {};
 
   save_if_due();
   sync_delayed_events();
-  if (delivered_rows_ && steady_time() - rows_last_deleted_at_ >= kRowDeletionInterval) {
+  if (row_eraser_ && steady_time() - rows_last_deleted_at_ >= kRowDeletionInterval) {
     if (erase_delivered_rows())
       wait /= 100;  // The next deletions must not wait for a quiet log.
     else
@@ -104,21 +104,22 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
 std::vector<LogEvent> LogConsumer::accept_batch(LogBatch batch) {
   // If this fails, the reader is gone and the batch is read again.
   if (!batch.deleted.empty())
-    sink().retry(
-        [&] { delayed_events_->sync_deleted_rows(batch.deleted, std::bind_front(&LogConsumer::look_up, this)); });
+    sink().retry_store_call([&] {
+      delayed_event_syncer_->sync_deleted_rows(batch.deleted, std::bind_front(&LogConsumer::look_up_row_states, this));
+    });
   has_caught_up_ = batch.has_caught_up;
   trouble_ = std::move(batch.trouble);
   warning_without_reconnect_ = std::move(batch.obstacle);
   lag_ = batch.lag;
   for (const std::string& warning : batch.warnings) context().log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
-  sink().retry([&] { delayed_events_->note_if_any_delayed(batch.events); });
+  sink().retry_store_call([&] { delayed_event_syncer_->note_if_any_delayed(batch.events); });
   before_storing_rows(batch.events);
   // The end of the backlog is saved at once. Otherwise relays that each run for less than the pause between two saves
   // would all repeat the same backlog.
   const bool ends_backlog =
       has_caught_up_ && std::exchange(is_catching_up_, false) && position_keeper_ == PositionKeeper::log;
-  positions().note_returned(std::move(batch.position), batch.events.size(), batch.is_milestone || ends_backlog);
+  positions().note_received(std::move(batch.position), batch.events.size(), batch.is_milestone || ends_backlog);
   if (batch.events.empty()) acknowledge();
   return std::move(batch.events);
 }
@@ -138,7 +139,7 @@ void LogConsumer::keep_alive() {
       if (!has_failed) throw;  // Otherwise it would be logged once a second.
     }
   }
-  if (!delayed_events_->has_seen_delayed_events()) return;
+  if (!delayed_event_syncer_->has_seen_delayed_events()) return;
   if (!reader_ && !last_log_error_) connect();
   sync_delayed_events();
 }
@@ -156,17 +157,17 @@ void LogConsumer::finish() {
     context().log(LogLevel::warning, warning_without_reconnect_);
   if (steady_time() - last_read_at_ >= kMaxReaderIdleTime) reader_.reset();
   save_final_position();
-  const LogProgress& safe = positions().safe();
+  const LogProgress& safe = positions().safe_to_save();
   if (reader_ && !safe.position.empty()) {
-    if (delivered_rows_) delivered_rows_->make_all_ranges_due();
-    while (delivered_rows_ && erase_delivered_rows() && context().drain) continue;
+    if (row_eraser_) row_eraser_->make_all_ranges_due();
+    while (row_eraser_ && erase_delivered_rows() && context().drain) continue;
     const std::string delivered = final_delivered_position();
     std::string last;
     call_log_translating_errors([&] { last = reader_->sign_off(safe.position, delivered); });
     if (last != safe.position) write_position(last);
   }
   reader_.reset();
-  idle_reader_.reset();
+  lock_holding_reader_.reset();
 }
 
 void LogConsumer::with_reader(const std::function<void(ILogReader&)>& call) {
@@ -181,10 +182,10 @@ void LogConsumer::call_log_translating_errors(const std::function<void()>& call)
   const auto* of_storage = dynamic_cast<const StorageError*>(&error);
   last_log_error_ = of_storage != nullptr ? of_storage->code() : ErrorCode::invalid;
   reader_.reset();
-  idle_reader_.reset();
+  lock_holding_reader_.reset();
   has_caught_up_ = false;
   if (const auto* in_use = dynamic_cast<const LogInUse*>(&error)) handle_other_reader(in_use->recorded());
-  if (last_log_error_ == ErrorCode::denied) throw SourceDenied(sink().source() + ": " + error.what());
+  if (last_log_error_ == ErrorCode::denied) throw SourceAccessDenied(sink().source() + ": " + error.what());
   throw TransportError(sink().source() + ": " + error.what());
 }
 
@@ -196,13 +197,13 @@ void LogConsumer::run_best_effort(const std::function<void()>& call) try { call(
 // The reader is kept only once it has started, so an error in between leaves none behind.
 void LogConsumer::connect() {
   const Duration asked = steady_time();
-  std::unique_ptr<ILogReader> reader = std::move(idle_reader_);
+  std::unique_ptr<ILogReader> reader = std::move(lock_holding_reader_);
   if (!reader) call_log_translating_errors([&] { reader = dependencies_.log->connect(position_keeper_); });
   last_read_at_ = connected_at_ = steady_time();
-  on_became_reader(*delayed_events_);
+  on_became_reader(*delayed_event_syncer_);
   reader->introduce(reader_identity_);
   try {
-    call_log_translating_errors([&] { reader->start(positions().returned().position); });
+    call_log_translating_errors([&] { reader->start(positions().received().position); });
   } catch (const TransportError&) {
     // The record may name this relay by now, so the next start would not notice that it had been replaced.
     if (reader->was_replaced()) handle_other_reader({});
@@ -230,7 +231,7 @@ void LogConsumer::renew_lease() {
   if (!is_connected()) connect();
   const Duration asked = steady_time();
   if (!lease_.is_renewal_due(asked)) return;
-  call_log_translating_errors([&] { (reader_ ? reader_ : idle_reader_)->renew(); });
+  call_log_translating_errors([&] { (reader_ ? reader_ : lock_holding_reader_)->renew(); });
   lease_.note_confirmed(asked, steady_time());
 }
 
@@ -238,13 +239,13 @@ void LogConsumer::renew_lease() {
 // an idle connection. Otherwise another relay may take over.
 void LogConsumer::close_stream_if_idle() {
   if (!reader_ || steady_time() - last_read_at_ < kMaxReaderIdleTime) return;
-  if (needs_lease()) call_log_translating_errors([&] { idle_reader_ = reader_->reopen(); });
-  if (idle_reader_) idle_reader_->introduce(reader_identity_);
+  if (needs_lease()) call_log_translating_errors([&] { lock_holding_reader_ = reader_->reopen(); });
+  if (lock_holding_reader_) lock_holding_reader_->introduce(reader_identity_);
   reader_.reset();
 }
 
-void LogConsumer::save() {
-  if (positions().has_unsaved_progress()) write_position(positions().safe().position);
+void LogConsumer::save_position() {
+  if (positions().has_unsaved_progress()) write_position(positions().safe_to_save().position);
   positions().note_saved(steady_time());
 }
 
@@ -252,7 +253,7 @@ void LogConsumer::write_position(const std::string& position) {
   with_reader([&](ILogReader& reader) { reader.confirm(position); });
 }
 
-std::vector<std::optional<RowState>> LogConsumer::look_up(std::span<const std::string> references) {
+std::vector<std::optional<RowState>> LogConsumer::look_up_row_states(std::span<const std::string> references) {
   std::vector<std::optional<RowState>> states;
   call_log_translating_errors([&] { states = reader_->look_up(references); });
   return states;
@@ -264,9 +265,9 @@ void LogConsumer::sync_delayed_events() {
   // A relay that stands by leaves the events of a shared store to the one that reads.
   run_best_effort([&] {
     if (reader_ && trouble_.empty())
-      delayed_events_->sync_with_rows(std::bind_front(&LogConsumer::look_up, this));
+      delayed_event_syncer_->sync_with_rows(std::bind_front(&LogConsumer::look_up_row_states, this));
     else if (last_log_error_ != ErrorCode::busy || position_keeper_ == PositionKeeper::log)
-      delayed_events_->postpone_imminent();
+      delayed_event_syncer_->postpone_imminent();
   });
 }
 
@@ -274,7 +275,7 @@ void LogConsumer::sync_delayed_events() {
 bool LogConsumer::erase_delivered_rows() {
   bool has_more = false;
   run_best_effort(
-      [&] { has_more = delivered_rows_->erase_some_due_rows(std::bind_front(&LogConsumer::erase_rows, this)); });
+      [&] { has_more = row_eraser_->erase_some_due_rows(std::bind_front(&LogConsumer::erase_rows, this)); });
   return has_more;
 }
 

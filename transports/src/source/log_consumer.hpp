@@ -62,8 +62,8 @@ class LogConsumer : public brokers::IConsumer {
   /// Deletes the rows. A failure is thrown as StorageError and keeps the reader, so that it does not hold up any event.
   void erase_rows(std::span<const std::string> references);
   [[nodiscard]] const ReaderLease& lease() const noexcept { return lease_; }
-  [[nodiscard]] bool is_connected() const noexcept { return reader_ || idle_reader_; }
-  void save();
+  [[nodiscard]] bool is_connected() const noexcept { return reader_ || lock_holding_reader_; }
+  void save_position();
   /// Writes the position to where the next run finds it. The base class confirms it to the log's server.
   virtual void write_position(const std::string& position);
 
@@ -81,7 +81,7 @@ class LogConsumer : public brokers::IConsumer {
   /// Returns how many bytes of events the store may get now.
   [[nodiscard]] virtual std::size_t wait_for_room(Duration wait) = 0;
   /// It is called when this relay has become the log's reader, before it starts to read.
-  virtual void on_became_reader(DelayedEvents& /*delayed*/) {}
+  virtual void on_became_reader(DelayedEventSyncer& /*delayed*/) {}
   virtual void save_if_due() = 0;
   /// It is called before the rows are stored.
   virtual void before_storing_rows(std::span<const LogEvent> /*rows*/) {}
@@ -95,15 +95,15 @@ class LogConsumer : public brokers::IConsumer {
   void renew_lease();
   void close_stream_if_idle();
   [[nodiscard]] std::vector<LogEvent> accept_batch(LogBatch batch);
-  [[nodiscard]] std::vector<std::optional<RowState>> look_up(std::span<const std::string> references);
+  [[nodiscard]] std::vector<std::optional<RowState>> look_up_row_states(std::span<const std::string> references);
   void sync_delayed_events();
   [[nodiscard]] bool erase_delivered_rows();
 
   const Dependencies dependencies_;
   const PositionKeeper position_keeper_;
   const LogFeed reader_identity_;
-  std::optional<DelayedEvents> delayed_events_;
-  std::optional<DeliveredRows> delivered_rows_;  ///< It is set with delete_after, unless purges_events().
+  std::optional<DelayedEventSyncer> delayed_event_syncer_;
+  std::optional<DeliveredRowEraser> row_eraser_;  ///< It is set with delete_after, unless purges_events().
   Duration rows_last_deleted_at_{};
   std::string last_warning_;
   /// Guards against reentry: a wait for the store calls keep_alive() in the midst of other work.
@@ -112,7 +112,7 @@ class LogConsumer : public brokers::IConsumer {
   // The connection.
   std::unique_ptr<ILogReader> reader_;
   /// Holds the lock in place of `reader_` while nothing is read. It is not started.
-  std::unique_ptr<ILogReader> idle_reader_;
+  std::unique_ptr<ILogReader> lock_holding_reader_;
   ReaderLease lease_;
   Duration connected_at_{};
   Duration last_read_at_{};
@@ -130,7 +130,7 @@ class LogConsumer : public brokers::IConsumer {
 /// Makes the consumer for a store that keeps its events and the position through a crash.
 [[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Dependencies setting);
 /// Makes the consumer for any other store, such as one in memory.
-[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting);
+[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_through_consumer(LogConsumer::Dependencies setting);
 
 /// Returns the identity of a new reader for this store, which has this `origin`.
 [[nodiscard]] LogFeed new_reader_identity(IEventRepository& store, std::string origin);

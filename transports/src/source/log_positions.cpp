@@ -5,8 +5,8 @@
 // it is saved. So `saved <= safe <= stored <= returned`. Only the reader understands a position's text, so positions
 // are compared by the counts of rows and of forced saves before them. A "milestone" is a batch that forces a save.
 //
-// For a durable store (DurablePositions), stored is safe. For a store that is only a buffer (StraightPositions), an
-// event must be delivered, and with delete_after its row must be deleted too.
+// For a durable store (DurablePositions), stored is safe. For a store that is only a buffer (StraightThroughPositions),
+// an event must be delivered, and with delete_after its row must be deleted too.
 
 #include "source/log_positions.hpp"
 
@@ -17,35 +17,37 @@ namespace waybill::input {
 namespace {
 
 bool is_at_or_before(const LogProgress& earlier, const LogProgress& later) {
-  return earlier.rows <= later.rows && earlier.forced_saves <= later.forced_saves;
+  return earlier.row_count <= later.row_count && earlier.forced_save_count <= later.forced_save_count;
 }
 
 }  // namespace
 
 void LogPositions::assert_positions_in_order() const {
-  [[maybe_unused]] const bool is_in_order =
-      is_at_or_before(saved_, safe()) && is_at_or_before(safe(), stored_) && is_at_or_before(stored_, returned_);
+  [[maybe_unused]] const bool is_in_order = is_at_or_before(saved_, safe_to_save()) &&
+                                            is_at_or_before(safe_to_save(), stored_) &&
+                                            is_at_or_before(stored_, received_);
   assert(is_in_order);
 }
 
-void LogPositions::note_returned(std::string position, std::size_t rows, bool is_milestone) {
-  returned_ = {std::move(position), returned_.rows + rows, returned_.forced_saves + (is_milestone ? 1 : 0)};
+void LogPositions::note_received(std::string position, std::size_t rows, bool is_milestone) {
+  received_ = {std::move(position), received_.row_count + rows, received_.forced_save_count + (is_milestone ? 1 : 0)};
 }
 
 void LogPositions::note_stored() {
-  stored_ = returned_;
+  stored_ = received_;
   assert_positions_in_order();
 }
 
 void LogPositions::note_saved(Duration now) {
   if (has_unsaved_progress()) saved_at_ = now;
-  saved_ = safe();
+  saved_ = safe_to_save();
   assert_positions_in_order();
 }
 
 bool LogPositions::is_save_due(Duration now) const {
-  if (safe().forced_saves != saved_.forced_saves) return true;
-  return now - saved_at_ >= (safe().rows != saved_.rows ? kSaveIntervalWithRows : kSaveIntervalWithoutRows);
+  if (safe_to_save().forced_save_count != saved_.forced_save_count) return true;
+  return now - saved_at_ >=
+         (safe_to_save().row_count != saved_.row_count ? kSaveIntervalWithRows : kSaveIntervalWithoutRows);
 }
 
 void DurablePositions::on_metadata_read(const std::string& position) {
@@ -60,7 +62,7 @@ bool DurablePositions::is_report_due(Duration now) const {
   if (!reported_) return true;
   if (is_at_or_before(saved(), *reported_)) return false;
   return now - reported_at_ >=
-         (reported_->forced_saves != saved().forced_saves ? kSaveIntervalWithRows : kSaveIntervalWithoutRows);
+         (reported_->forced_save_count != saved().forced_save_count ? kSaveIntervalWithRows : kSaveIntervalWithoutRows);
 }
 
 void DurablePositions::note_reported(LogProgress delivered, Duration now) {
@@ -69,17 +71,17 @@ void DurablePositions::note_reported(LogProgress delivered, Duration now) {
   reported_at_ = now;
 }
 
-void StraightPositions::note_delivered(const LogProgress& delivered) {
+void StraightThroughPositions::note_delivered(const LogProgress& delivered) {
   assert(is_at_or_before(delivered_, delivered) && is_at_or_before(delivered, stored()));
-  delivered_ = delivered;
+  delivered_up_to_ = delivered;
   assert_positions_in_order();
 }
 
-void StraightPositions::note_deleted() {
+void StraightThroughPositions::note_rows_deleted() {
   // These rows have already waited one pause for their deletion. A second pause before the save would double the number
   // of events that a crash repeats.
-  if (deleted_.rows != delivered_.rows) make_save_due();
-  deleted_ = delivered_;
+  if (rows_deleted_up_to_.row_count != delivered_up_to_.row_count) make_save_due();
+  rows_deleted_up_to_ = delivered_up_to_;
   assert_positions_in_order();
 }
 

@@ -19,8 +19,8 @@ namespace waybill::input {
 /// whose position must be saved at once (LogBatch::is_milestone).
 struct LogProgress {
   std::string position{};
-  std::uint64_t rows{0};
-  std::uint64_t forced_saves{0};
+  std::uint64_t row_count{0};
+  std::uint64_t forced_save_count{0};
 };
 
 /// Each save costs a commit, so the position is not saved after every batch. It is saved even more seldom while only
@@ -34,28 +34,28 @@ class LogPositions {
   virtual ~LogPositions() = default;
 
   /// Returns the position after the last batch that was read. A new connection continues from there.
-  [[nodiscard]] const LogProgress& returned() const noexcept { return returned_; }
+  [[nodiscard]] const LogProgress& received() const noexcept { return received_; }
   /// Returns the position after the last batch that the store has taken.
   [[nodiscard]] const LogProgress& stored() const noexcept { return stored_; }
-  [[nodiscard]] virtual const LogProgress& safe() const noexcept = 0;
+  [[nodiscard]] virtual const LogProgress& safe_to_save() const noexcept = 0;
   [[nodiscard]] const LogProgress& saved() const noexcept { return saved_; }
 
-  void note_returned(std::string position, std::size_t rows, bool is_milestone);
+  void note_received(std::string position, std::size_t rows, bool is_milestone);
   void note_stored();
-  /// Call it when safe() has been saved, or needed no saving.
+  /// Call it when safe_to_save() has been saved, or needed no saving.
   void note_saved(Duration now);
 
-  [[nodiscard]] bool has_unsaved_progress() const { return safe().position != saved_.position; }
+  [[nodiscard]] bool has_unsaved_progress() const { return safe_to_save().position != saved_.position; }
   [[nodiscard]] bool is_save_due(Duration now) const;
 
  protected:
   /// Aborts if the invariant is broken, in builds without NDEBUG.
   void assert_positions_in_order() const;
-  void jump_to(const std::string& position) { returned_.position = stored_.position = position; }
+  void jump_to(const std::string& position) { received_.position = stored_.position = position; }
   void make_save_due() noexcept { saved_at_ -= kSaveIntervalWithRows; }
 
  private:
-  LogProgress returned_;
+  LogProgress received_;
   LogProgress stored_;
   LogProgress saved_;
   Duration saved_at_{};
@@ -66,7 +66,7 @@ class LogPositions {
 /// that another store could continue from there: `reported <= saved`.
 class DurablePositions final : public LogPositions {
  public:
-  [[nodiscard]] const LogProgress& safe() const noexcept override { return stored(); }
+  [[nodiscard]] const LogProgress& safe_to_save() const noexcept override { return stored(); }
 
   /// Returns the position that the store's metadata entry had when it was last read or written.
   [[nodiscard]] const std::string& position_in_metadata() const noexcept { return position_in_metadata_; }
@@ -89,23 +89,25 @@ class DurablePositions final : public LogPositions {
 
 /// The positions for a store that is only a buffer, where an event is safe once it is delivered. With delete_after its
 /// row must also be deleted, because no later run would find the row again: `safe <= delivered <= stored`.
-class StraightPositions final : public LogPositions {
+class StraightThroughPositions final : public LogPositions {
  public:
-  explicit StraightPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
-  [[nodiscard]] const LogProgress& safe() const noexcept override { return deletes_rows_ ? deleted_ : delivered_; }
+  explicit StraightThroughPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
+  [[nodiscard]] const LogProgress& safe_to_save() const noexcept override {
+    return deletes_rows_ ? rows_deleted_up_to_ : delivered_up_to_;
+  }
 
   void note_delivered(const LogProgress& delivered);
   /// Call it when no row of a delivered event waits for its deletion.
-  void note_deleted();
+  void note_rows_deleted();
   /// Returns whether a milestone, which must be saved at once, waits only for deletions.
   [[nodiscard]] bool forced_save_awaits_deletion() const noexcept {
-    return delivered_.forced_saves != safe().forced_saves;
+    return delivered_up_to_.forced_save_count != safe_to_save().forced_save_count;
   }
 
  private:
   bool deletes_rows_;
-  LogProgress delivered_;
-  LogProgress deleted_;
+  LogProgress delivered_up_to_;
+  LogProgress rows_deleted_up_to_;
 };
 
 }  // namespace waybill::input

@@ -18,7 +18,7 @@ PreparedRow prepare_event(LogEvent& row, const Limits& limits) {
   } catch (const InvalidEvent& error) {
     refusal = error.what();
   }
-  return {.refusal = "row " + shown_number(row.event.event_no) + ": " + refusal};
+  return {.refusal_reason = "row " + shown_number(row.event.event_no) + ": " + refusal};
 }
 
 brokers::Message message_of_row(LogEvent row) {
@@ -37,7 +37,7 @@ void assign_aggregate_of_row(NewEvent& dead, const brokers::Message& message) {
 MessageContent read_row(const brokers::Message& message, std::string_view /*spare_number*/, const Limits& limits) {
   LogEvent row = to_log_event({message.headers, message.body});
   PreparedRow prepared = prepare_event(row, limits);
-  MessageContent content{.refusal = std::move(prepared.refusal)};
+  MessageContent content{.refusal_reason = std::move(prepared.refusal_reason)};
   if (prepared.event) content.events.push_back({*std::move(prepared.event)});
   return content;
 }

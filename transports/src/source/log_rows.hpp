@@ -9,7 +9,7 @@ namespace waybill::input {
 
 struct PreparedRow {
   std::optional<detail::CheckedEvent> event{};
-  std::string refusal{};  ///< It says why there is no event.
+  std::string refusal_reason{};  ///< It says why there is no event.
 };
 
 /// Validates the row's event for a store, and moves it into the result. A row that is refused keeps its event.
@@ -27,7 +27,7 @@ void assign_aggregate_of_row(NewEvent& dead, const brokers::Message& message);
 [[nodiscard]] inline bool is_dead_because_oversized(const Event& event, const std::string& source) {
   return event.fail_reason && event.fail_reason->ends_with(oversized_reason_suffix(source));
 }
-/// Converts a message from message_of_row() back to an event. It implements SourceKind::read.
+/// Converts a message from message_of_row() back to an event. It implements SourceDescriptor::read_message.
 [[nodiscard]] MessageContent read_row(const brokers::Message& message, std::string_view spare_number,
                                       const Limits& limits);
 

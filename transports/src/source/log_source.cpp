@@ -14,24 +14,26 @@ namespace waybill {
 namespace input {
 namespace {
 
-SourceKind log_source_kind(std::shared_ptr<const IChangeLog> log) {
+SourceDescriptor describe_log_source(std::shared_ptr<const IChangeLog> log) {
   const IChangeLog::Settings& settings = log->settings();
-  SourceKind kind{.name = settings.name,
-                  .shown = settings.shown,
-                  .peer_description = "its database",
-                  .in_flight = settings.in_flight,
-                  .hang_threshold = 2 * settings.timeout,
-                  .position_waits_for_delivery = true,
-                  .is_ready_only_at_end = true,
-                  .read = read_row};
-  kind.open = [log = std::move(log)](MessageSink& sink, const SourceContext& context, std::string origin,
-                                     auto&& /*checkpoint*/) {
-    const auto make = sink.is_durable() ? make_durable_consumer : make_straight_consumer;
+  SourceDescriptor kind{.name = settings.name,
+                        .redacted_url = settings.shown,
+                        .peer_description = "its database",
+                        .max_batch_messages = settings.in_flight,
+                        .hang_threshold = 2 * settings.timeout,
+                        .position_waits_for_delivery = true,
+                        .is_ready_only_at_end = true,
+                        .read_message = read_row};
+  kind.open_consumer = [log = std::move(log)](MessageSink& sink, const SourceContext& context, std::string origin,
+                                              auto&& /*checkpoint*/) {
+    const auto make = sink.is_durable() ? make_durable_consumer : make_straight_through_consumer;
     return make({log, sink, context, std::move(origin)});
   };
   // Events that became due while no source ran may have been cancelled meanwhile, so they wait until their rows are
   // checked.
-  kind.prepare = [](MessageSink& sink) { DelayedEvents(sink.undecorated_store(), sink.source()).postpone_imminent(); };
+  kind.prepare = [](MessageSink& sink) {
+    DelayedEventSyncer(sink.undecorated_store(), sink.source()).postpone_imminent();
+  };
   kind.receive_rows = [](brokers::IConsumer& consumer, Duration wait) {
     return static_cast<LogConsumer&>(consumer).receive_rows(wait);
   };
@@ -76,7 +78,7 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
   const std::string origin = detail::hex_digits(detail::fnv1a(log->settings().shown));
   const bool keeps_rows_a_while = log->settings().delete_after > Duration{0};
   const FixedFields fixed = log->settings().fixed_fields;
-  Source open = input::make_source(input::log_source_kind(std::move(log)), std::move(options));
+  Source open = input::make_source(input::describe_log_source(std::move(log)), std::move(options));
   const auto open_in_store = [origin, keeps_rows_a_while, open = std::move(open)](const SourceContext& context) {
     const std::unique_ptr<IEventRepository> store = context.store.connect();
     if (store->consuming() == nullptr && keeps_rows_a_while)
@@ -102,7 +104,7 @@ void seek_log(const IChangeLog& log, const SourceContext& context, const std::st
 
 RereadResult reread_rows(std::shared_ptr<const IChangeLog> log, const BrokerSourceOptions& options,
                          const SourceContext& context, const std::function<bool()>& goes_on) {
-  return input::reread(input::log_source_kind(std::move(log)), options, context, goes_on);
+  return input::reread(input::describe_log_source(std::move(log)), options, context, goes_on);
 }
 
 }  // namespace waybill

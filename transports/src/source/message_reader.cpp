@@ -2,8 +2,9 @@
 // gives no event, the result says why.
 //
 // A message is tried as a CloudEvent in binary mode, with its attributes in headers, and then its body is read like an
-// imported file, which may hold several events. If the URL asks for an event from every message (takes_any(), as with
-// `accept=any`), the body is searched only for CloudEvents, and any other message becomes one event by MessageMapping.
+// imported file, which may hold several events. If the URL asks for an event from every message (accepts_any_message(),
+// as with `accept=any`), the body is searched only for CloudEvents, and any other message becomes one event by
+// MessageMapping.
 
 #include "source/message_reader.hpp"
 
@@ -40,8 +41,8 @@ void add_item_to_content(Item item, const brokers::Message& message, const Limit
   if (item.refusal.empty()) check_item(item, limits);
   if (item.refusal.empty())
     content.events.push_back({*std::move(item.checked), path_dependent_fields});
-  else if (content.refusal.empty())
-    content.refusal = std::move(item.refusal);
+  else if (content.refusal_reason.empty())
+    content.refusal_reason = std::move(item.refusal);
 }
 
 void add_body_events_to_content(const brokers::Message& message, Format format, const Limits& limits,
@@ -56,7 +57,7 @@ void add_body_events_to_content(const brokers::Message& message, Format format, 
   MemorySource source{body};
   EventReader reader{source, {.format = format, .max_record = 4 * body.size() + 1, .keeps_proof = true}};
   while (auto item = reader.next()) add_item_to_content(std::move(*item), message, limits, content);
-  if (content.events.empty() && content.refusal.empty()) content.refusal = "the message is empty";
+  if (content.events.empty() && content.refusal_reason.empty()) content.refusal_reason = "the message is empty";
 }
 
 }  // namespace
@@ -64,14 +65,14 @@ void add_body_events_to_content(const brokers::Message& message, Format format, 
 MessageContent MessageReader::read(const brokers::Message& message, std::string_view spare_number,
                                    const Limits& limits) const {
   MessageContent content = read_events(message, limits);
-  if (!takes_any() || (content.refusal.empty() && !content.events.empty())) return content;
+  if (!accepts_any_message() || (content.refusal_reason.empty() && !content.events.empty())) return content;
   // A faulty CloudEvent is a message like any other, and keeps its attributes among the headers or in the payload.
   content = {};
   try {
     add_item_to_content({.event = mapping_.event_of(message, spare_number)}, message, limits, content,
                         PathDependentFields::headers);
   } catch (const InvalidEvent& error) {
-    content.refusal = error.what();
+    content.refusal_reason = error.what();
   }
   return content;
 }
@@ -81,7 +82,7 @@ MessageContent MessageReader::read_events(const brokers::Message& message, const
     MessageContent content;
     if (auto event = brokers::binary_event(binding_, message))
       add_item_to_content({.event = std::move(*event), .is_cloudevent = true}, message, limits, content);
-    else if (!takes_any())
+    else if (!accepts_any_message())
       add_body_events_to_content(message, Format::any, limits, content);
     else if (message.body.starts_with(kGzipMark) || message.body.find(R"("specversion")") != std::string::npos)
       add_body_events_to_content(message, Format::cloudevents, limits, content);

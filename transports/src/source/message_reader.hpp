@@ -26,7 +26,7 @@ struct MessageEvent {
 
 struct MessageContent {
   std::vector<MessageEvent> events{};  ///< All of them are within the limits.
-  std::string refusal{};  ///< The refusal says why the first part that gives no event is refused, or is empty.
+  std::string refusal_reason{};  ///< The refusal says why the first part that gives no event is refused, or is empty.
 };
 
 /// Reads messages as a source's URL says. It is immutable and thread-safe.
@@ -39,7 +39,7 @@ class MessageReader {
   /// as EventReader does. MessageMapping::event_of() explains `spare_number`.
   [[nodiscard]] MessageContent read(const brokers::Message& message, std::string_view spare_number,
                                     const Limits& limits) const;
-  [[nodiscard]] bool takes_any() const noexcept { return mapping_.takes_any(); }
+  [[nodiscard]] bool accepts_any_message() const noexcept { return mapping_.takes_any(); }
 
  private:
   [[nodiscard]] MessageContent read_events(const brokers::Message& message, const Limits& limits) const;

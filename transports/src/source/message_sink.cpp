@@ -2,11 +2,11 @@
 // event is stored as a dead event, so that it neither stops the source nor gets lost. With an inbox, new events go to a
 // callback instead, and the store only records their numbers.
 //
-// A batch is stored in three steps. read() parses each message into events, and adds an entry to `refusals_` that says
-// why the message is refused, or is empty; so the size of `refusals_` is the number of messages so far. write_events()
-// appends the events, and adds the store's own refusals. store_refused_as_dead() then stores the refused messages, and
-// advances `stored_messages_`, the number of messages that may be acknowledged. row_sink.cpp has the part for the rows
-// of a database's log.
+// A batch is stored in three steps. read() parses each message into events, and adds an entry to `refusal_reasons_`
+// that says why the message is refused, or is empty; so the size of `refusal_reasons_` is the number of messages so
+// far. write_events() appends the events, and adds the store's own refusals. store_refused_as_dead() then stores the
+// refused messages, and advances `stored_messages_`, the number of messages that may be acknowledged. row_sink.cpp has
+// the part for the rows of a database's log.
 
 #include "source/message_sink.hpp"
 
@@ -33,9 +33,9 @@ std::string inbox_key(const NewEvent& event) {
 
 }  // namespace
 
-MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
+MessageSink::MessageSink(const SourceDescriptor& kind, const BrokerSourceOptions& options, const SourceContext& context,
                          WaitForStore wait_for_store)
-    : kind_(kind),
+    : descriptor_(kind),
       options_(options),
       wait_for_store_(std::move(wait_for_store)),
       log_(context.log),
@@ -50,38 +50,39 @@ MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& opti
   if (context.wrap_store) store_ = context.wrap_store(std::move(store_));
 }
 
-std::size_t MessageSink::room(std::size_t payload_bytes) const {
+std::size_t MessageSink::remaining_event_capacity(std::size_t payload_bytes) const {
   std::size_t count = SIZE_MAX;
-  if (options_.inbox.empty() && is_durable()) retry([&] { count = durable_store_->room(payload_bytes); });
+  if (options_.inbox.empty() && is_durable()) retry_store_call([&] { count = durable_store_->room(payload_bytes); });
   return count;
 }
 
-void MessageSink::take(std::span<const brokers::Message> messages) {
-  begin([messages](std::size_t at) { return messages[at]; });
-  for (const brokers::Message& message : messages) read(message, fallback_event_number(refusals_.size()));
+void MessageSink::store(std::span<const brokers::Message> messages) {
+  begin_batch([messages](std::size_t at) { return messages[at]; });
+  for (const brokers::Message& message : messages) add_message(message, fallback_event_number(refusal_reasons_.size()));
   store_batch();
 }
 
 void MessageSink::store_batch() {
   // The store may fill up before all events are in, and then the messages before them can be acknowledged.
   write_events([this](std::size_t written) { store_refused_as_dead(message_index_of_event_[written]); });
-  store_refused_as_dead(refusals_.size());
+  store_refused_as_dead(refusal_reasons_.size());
 }
 
 /// Stores the events of a message that is kept as dead under `number`. Returns why it is still refused, or "".
 std::string MessageSink::reread_dead_message(const brokers::Message& message, const std::string& number) {
-  begin({});
+  begin_batch({});
   // The fallback number reuses the hash at the end of the dead event's number, so it is the same at each try.
-  read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
-  if (kind_.receive_rows != nullptr) row_origins_.assign(events().size(), {RowEventNumberAssigner::kUnknownTableEpoch});
+  add_message(message, "read" + number.substr(std::min(number.find('~'), number.size())));
+  if (descriptor_.receive_rows != nullptr)
+    row_origins_.assign(events().size(), {RowEventNumberAssigner::kUnknownTableEpoch});
   write_events({});
-  return refusals_.front();
+  return refusal_reasons_.front();
 }
 
-void MessageSink::begin(std::function<brokers::Message(std::size_t)> message_at) {
+void MessageSink::begin_batch(std::function<brokers::Message(std::size_t)> message_at) {
   message_at_ = std::move(message_at);
-  messages_in_earlier_batches_ += refusals_.size();
-  refusals_.clear();
+  messages_in_earlier_batches_ += refusal_reasons_.size();
+  refusal_reasons_.clear();
   batch_.clear();
   message_index_of_event_.clear();
   path_dependent_fields_.clear();
@@ -93,16 +94,16 @@ std::string MessageSink::fallback_event_number(std::size_t message) const {
   return run_id_ + '-' + std::to_string(messages_in_earlier_batches_ + message + 1);
 }
 
-void MessageSink::read(const brokers::Message& message, const std::string& fallback_event_number) {
-  MessageContent content = kind_.read(message, fallback_event_number, limits_);
+void MessageSink::add_message(const brokers::Message& message, const std::string& fallback_event_number) {
+  MessageContent content = descriptor_.read_message(message, fallback_event_number, limits_);
   for (MessageEvent& one : content.events) add_event(std::move(one.event), one.path_dependent_fields);
-  refusals_.push_back(std::move(content.refusal));
+  refusal_reasons_.push_back(std::move(content.refusal_reason));
 }
 
-/// The event belongs to the current message, whose entry the caller adds to refusals_ afterwards.
+/// The event belongs to the current message, whose entry the caller adds to refusal_reasons_ afterwards.
 void MessageSink::add_event(detail::CheckedEvent&& event, PathDependentFields path_dependent_fields) {
   batch_.add(std::move(event));
-  message_index_of_event_.push_back(refusals_.size());
+  message_index_of_event_.push_back(refusal_reasons_.size());
   path_dependent_fields_.push_back(path_dependent_fields);
 }
 
@@ -110,24 +111,24 @@ void MessageSink::write_events(std::function<void(std::size_t)> on_progress) {
   if (events().empty()) return;
   if (!options_.inbox.empty()) return pass_unseen_to_inbox_callback();
   const detail::CheckedBatch::Proof proof(batch_);
-  const auto write = [this](std::size_t first, std::size_t count) { append(first, count); };
+  const auto write = [this](std::size_t first, std::size_t count) { append_events(first, count); };
   write_splitting_on_refusal({events(), write, std::move(on_progress)}, 0, events().size());
 }
 
 /// Appends a range of the batch's events, and counts the results. A conflict with a stored event, or an invalid event
 /// that is alone in the range, becomes its message's refusal.
-void MessageSink::append(std::size_t first, std::size_t count) {
+void MessageSink::append_events(std::size_t first, std::size_t count) {
   std::vector<AppendResult> results;
   try {
     results = may_change_event_numbers() ? append_rows(first, count) : store_->append(events().subspan(first, count));
   } catch (const StorageError& error) {
     if (count > 1 || error.code() != ErrorCode::invalid) throw;
-    refusals_[message_index_of_event_[first]] = error.what();
+    refusal_reasons_[message_index_of_event_[first]] = error.what();
   }
   for (const AppendResult& result : results) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
     if (result.status == AppendStatus::conflict && !differs_only_by_path(first))
-      refusals_[message_index_of_event_[first]] =
+      refusal_reasons_[message_index_of_event_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
     else
       ++(result.status == AppendStatus::inserted ? counts_.taken : counts_.repeated);
@@ -161,13 +162,13 @@ void MessageSink::pass_unseen_to_inbox_callback() {
   for (std::size_t at = 0; at < events().size(); ++at) {
     const NewEvent& event = events()[at];
     std::string number = inbox_key(event);
-    retry([&] {
+    retry_store_call([&] {
       // A row's key may recur in another table, or after TRUNCATE. Its `home` tells such rows apart.
-      if (!row_origins_.empty() && !row_numbers().is_first_table_epoch(row_origins_[at].home))
-        number = fitted(number + row_origins_[at].home);
+      if (!row_origins_.empty() && !event_number_assigner().is_first_table_epoch(row_origins_[at].table_epoch))
+        number = fitted(number + row_origins_[at].table_epoch);
     });
     bool seen = false;
-    retry([&] { seen = durable_store_->is_consumed(options_.inbox, number); });
+    retry_store_call([&] { seen = durable_store_->is_consumed(options_.inbox, number); });
     if (seen || !new_numbers.insert(number).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
@@ -176,7 +177,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
   if (auto whole = detail::with_long_texts(passed)) passed = *std::move(whole);
   if (!passed.empty()) options_.on_new(passed);
   const std::vector<std::string> numbers(new_numbers.begin(), new_numbers.end());
-  if (!numbers.empty()) retry([&] { durable_store_->mark_consumed(options_.inbox, numbers); });
+  if (!numbers.empty()) retry_store_call([&] { durable_store_->mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
   counts_.repeated += events().size() - numbers.size();
 }
@@ -187,7 +188,7 @@ std::vector<NewEvent> MessageSink::dead_events_for(const brokers::Message& messa
   std::vector<NewEvent> parts = dead_events_holding_message(message, source(), identity, limits_);
   // An unreadable row of a log joins its own aggregate, so that the later events wait behind it. That is not done for a
   // row that the store itself has refused (the batch then has events), because it is stored after the later ones.
-  if (kind_.receive_rows != nullptr && events().empty()) assign_aggregate_of_row(parts.front(), message);
+  if (descriptor_.receive_rows != nullptr && events().empty()) assign_aggregate_of_row(parts.front(), message);
   return parts;
 }
 
@@ -200,9 +201,9 @@ void MessageSink::store_refused_as_dead(std::size_t end) {
   std::vector<std::size_t> message_of;
   std::size_t refused = 0;
   for (std::size_t at = stored_messages_; at < end; ++at) {
-    if (refusals_[at].empty()) continue;
+    if (refusal_reasons_[at].empty()) continue;
     for (NewEvent& part : dead_events_for(message_at_(at), at)) dead.push_back(std::move(part));
-    reasons.resize(dead.size(), refusals_[at]);
+    reasons.resize(dead.size(), refusal_reasons_[at]);
     message_of.resize(dead.size(), at);
     ++refused;
   }
@@ -210,7 +211,7 @@ void MessageSink::store_refused_as_dead(std::size_t end) {
   stored_messages_ = message_of.front();
   if (dead.empty()) return;
   const std::string fate = is_durable() ? " kept as dead; " + dead[0].event_no : " gave no event";
-  log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + kind_.unreadable_message_hint);
+  log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + descriptor_.unreadable_message_hint);
   const auto write = [&](std::size_t first, std::size_t count) {
     if (is_durable())
       durable_store_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
@@ -226,7 +227,7 @@ void MessageSink::store_refused_as_dead(std::size_t end) {
 /// a part fits or the event at fault is alone.
 void MessageSink::write_splitting_on_refusal(const RangeWriter& writer, std::size_t first, std::size_t count) {
   try {
-    retry([&] { writer.write(first, count); }, count == 1);
+    retry_store_call([&] { writer.write(first, count); }, count == 1);
   } catch (const StorageError& error) {
     const NewEvent& event = writer.events[first];
     if (count == 1 && error.code() == ErrorCode::full)
@@ -240,7 +241,7 @@ void MessageSink::write_splitting_on_refusal(const RangeWriter& writer, std::siz
 
 /// Repeats the call after each error that waiting can cure, until `wait_for_store_` gives up. Without `waits_for_room`,
 /// a full store throws at once, so that the caller can try a smaller part.
-void MessageSink::retry(const std::function<void()>& call, bool waits_for_room) const {
+void MessageSink::retry_store_call(const std::function<void()>& call, bool waits_for_room) const {
   for (;;) {
     try {
       return call();

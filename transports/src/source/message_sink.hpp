@@ -30,37 +30,37 @@ class MessageSink {
   using WaitForStore = std::function<bool(const StorageError&)>;
 
   /// Connects to the store. The kind must outlive the sink. Throws ConfigError and StorageError.
-  MessageSink(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
+  MessageSink(const SourceDescriptor& kind, const BrokerSourceOptions& options, const SourceContext& context,
               WaitForStore wait_for_store);
 
-  [[nodiscard]] const std::string& source() const noexcept { return kind_.name; }
+  [[nodiscard]] const std::string& source() const noexcept { return descriptor_.name; }
   /// Returns false for a store that may lose its data. A message that gives no event is then only logged and counted
   /// as dead.
   [[nodiscard]] bool is_durable() const noexcept { return durable_store_ != nullptr; }
   /// Returns the store's connection without its decorators.
   [[nodiscard]] IEventRepository& undecorated_store() const noexcept { return undecorated_store_; }
   /// Returns about how many more events of that size can be taken.
-  [[nodiscard]] std::size_t room(std::size_t payload_bytes) const;
+  [[nodiscard]] std::size_t remaining_event_capacity(std::size_t payload_bytes) const;
 
   /// Stores each message as events, or as a dead event. After an exception, stored_message_count() tells how many are
   /// stored.
-  void take(std::span<const brokers::Message> messages);
+  void store(std::span<const brokers::Message> messages);
   /// Stores the rows of a log in the same way, and moves their events out. stored_message_count() does not apply to
   /// rows.
-  void take(std::span<LogEvent> rows);
-  /// Returns how many of the last take()'s messages, from the first on, are stored.
+  void store(std::span<LogEvent> rows);
+  /// Returns how many of the last store()'s messages, from the first on, are stored.
   [[nodiscard]] std::size_t stored_message_count() const noexcept { return stored_messages_; }
   /// Reads a message that is kept as dead under `number`. Returns why it still gives no event, or "".
   [[nodiscard]] std::string reread_dead_message(const brokers::Message& message, const std::string& number);
 
   /// Repeats a call of the store for as long as WaitForStore says so.
-  void retry(const std::function<void()>& call, bool waits_for_room = true) const;
+  void retry_store_call(const std::function<void()>& call, bool waits_for_room = true) const;
   /// Returns the counters. The sink keeps `taken`, `repeated` and `dead`, and leaves the others to the caller.
   [[nodiscard]] SourceStatus& counts() noexcept { return counts_; }
   /// Returns the size of payload and headers of the last event that found no room, or 0.
   [[nodiscard]] std::size_t refused_bytes() const noexcept { return refused_bytes_; }
   /// Sets a callback that gets the id of each event that is inserted from now on.
-  void on_inserted(std::function<void(std::int64_t)> note) { on_inserted_ = std::move(note); }
+  void set_insert_callback(std::function<void(std::int64_t)> note) { on_inserted_ = std::move(note); }
 
  private:
   /// Tells write_splitting_on_refusal() how to write a range of events.
@@ -72,14 +72,14 @@ class MessageSink {
   };
 
   [[nodiscard]] std::span<const NewEvent> events() const noexcept { return batch_.events(); }
-  void begin(std::function<brokers::Message(std::size_t)> message_at);
+  void begin_batch(std::function<brokers::Message(std::size_t)> message_at);
   /// Returns a number that is unique to this message of the batch, for use if the message has no position of its own.
   [[nodiscard]] std::string fallback_event_number(std::size_t message) const;
-  void read(const brokers::Message& message, const std::string& fallback_event_number);
+  void add_message(const brokers::Message& message, const std::string& fallback_event_number);
   void add_event(detail::CheckedEvent&& event, PathDependentFields path_dependent_fields);
   void store_batch();
   void write_events(std::function<void(std::size_t)> on_progress);
-  void append(std::size_t first, std::size_t count);
+  void append_events(std::size_t first, std::size_t count);
   [[nodiscard]] bool differs_only_by_path(std::size_t at);
   void pass_unseen_to_inbox_callback();
   [[nodiscard]] std::vector<NewEvent> dead_events_for(const brokers::Message& message, std::size_t at) const;
@@ -93,10 +93,10 @@ class MessageSink {
   [[nodiscard]] bool store_oversized_as_dead(const LogEvent& row, const std::string& refusal);
   void store_blocking_placeholders(std::span<const NewEvent> dead);
   [[nodiscard]] bool may_change_event_numbers() const;
-  [[nodiscard]] RowEventNumberAssigner& row_numbers();
+  [[nodiscard]] RowEventNumberAssigner& event_number_assigner();
   [[nodiscard]] std::vector<AppendResult> append_rows(std::size_t first, std::size_t count);
 
-  const SourceKind& kind_;
+  const SourceDescriptor& descriptor_;
   const BrokerSourceOptions options_;
   const WaitForStore wait_for_store_;
   const LogSink log_;
@@ -110,11 +110,11 @@ class MessageSink {
   std::string run_id_;  ///< A random name of this run. With a count, it numbers the messages that have no position.
   std::uint64_t messages_in_earlier_batches_{0};
   std::size_t refused_bytes_{0};
-  std::optional<RowEventNumberAssigner> row_numbers_;
-  std::vector<PreparedRow> prepared_rows_;  ///< It is a member only so that each take() uses the same memory.
+  std::optional<RowEventNumberAssigner> event_number_assigner_;
+  std::vector<PreparedRow> prepared_rows_;  ///< It is a member only so that each store() uses the same memory.
   // These describe the current batch.
   std::function<brokers::Message(std::size_t)> message_at_;  ///< Returns a message that is to be kept as dead.
-  std::vector<std::string> refusals_;  ///< For each message, why it gives no event, or an empty text.
+  std::vector<std::string> refusal_reasons_;  ///< For each message, why it gives no event, or an empty text.
   detail::CheckedBatch batch_;
   std::vector<std::size_t> message_index_of_event_;  ///< For each event, the index of its message.
   /// For each event, the part that may differ from an earlier copy.

@@ -22,7 +22,7 @@ class ReaderLease {
   /// lease counts from the earlier time, and the wait for a predecessor's lease from the later one.
   void note_confirmed(Duration asked, Duration answered) noexcept {
     expires_at_ = asked + kLeaseDuration;
-    if (std::exchange(has_predecessor_, false)) may_read_from_ = answered + kLeaseDuration;
+    if (std::exchange(has_predecessor_, false)) earliest_read_time_ = answered + kLeaseDuration;
   }
   void note_other_reader() noexcept {
     expires_at_ = Duration::min();
@@ -34,11 +34,11 @@ class ReaderLease {
     return !is_valid(now + kLeaseDuration - kLeaseRenewalInterval);
   }
   /// Returns false while the lease of the previous reader may still be valid.
-  [[nodiscard]] bool may_read(Duration now) const noexcept { return now >= may_read_from_; }
+  [[nodiscard]] bool may_read(Duration now) const noexcept { return now >= earliest_read_time_; }
 
  private:
   std::atomic<Duration> expires_at_{Duration::min()};
-  Duration may_read_from_{Duration::min()};
+  Duration earliest_read_time_{Duration::min()};
   bool has_predecessor_{false};
 };
 

@@ -23,7 +23,7 @@ void cancel_dead_message_parts(input::MessageSink& sink, const Event& first, con
   EventFilter head = dead;
   head.event_no = first.event_no;
   for (const EventFilter& filter : {parts, head})
-    sink.retry([&] {
+    sink.retry_store_call([&] {
       static_cast<void>(sink.undecorated_store().cancel(filter, "the message was read again", kMaxPartsPerMessage));
     });
 }
@@ -34,7 +34,7 @@ std::string requeue_oversized_if_it_fits(input::MessageSink& sink, const Event& 
   if (event.event_payload.size() > sink.undecorated_store().store_traits().limits.max_payload_bytes)
     return *event.fail_reason;
   dead.event_no = event.event_no;
-  sink.retry([&] { static_cast<void>(sink.undecorated_store().requeue(dead, 1)); });
+  sink.retry_store_call([&] { static_cast<void>(sink.undecorated_store().requeue(dead, 1)); });
   return {};
 }
 
@@ -57,11 +57,11 @@ std::optional<std::string> reread_dead_event(input::MessageSink& sink, const Eve
 
 RereadResult reread_messages(const BrokerSourceOptions& options, const SourceContext& context,
                              const std::function<bool()>& goes_on) {
-  return input::reread(input::broker_source_kind(Url::parse(options.url)), options, context, goes_on);
+  return input::reread(input::describe_broker_source(Url::parse(options.url)), options, context, goes_on);
 }
 
-RereadResult input::reread(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
-                           const std::function<bool()>& goes_on) {
+RereadResult input::reread(const SourceDescriptor& kind, const BrokerSourceOptions& options,
+                           const SourceContext& context, const std::function<bool()>& goes_on) {
   input::MessageSink sink(kind, options, context, [&](const StorageError& error) {
     if (error.code() != ErrorCode::busy || (goes_on && !goes_on())) return false;
     std::this_thread::sleep_for(Backoff::kFirst);

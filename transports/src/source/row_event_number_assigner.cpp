@@ -32,7 +32,7 @@ std::mutex& mutex_of_store(IEventRepository& store) {
 /// The event that has a number, in the store or earlier in the batch.
 struct EventNumberOwner {
   const EventContent* event;
-  std::string home;
+  std::string table_epoch;
 };
 
 std::string_view table_of_epoch(std::string_view home) { return home.substr(0, home.find('.')); }
@@ -41,15 +41,16 @@ std::string_view table_of_epoch(std::string_view home) { return home.substr(0, h
 // before the table was replaced, and then copied, as by a migration.
 bool is_same_row(const EventNumberOwner& holder, const NewEvent& event, const RowOrigin& origin) {
   if (!content_difference(*holder.event, event).empty()) return false;
-  if (holder.home == RowEventNumberAssigner::kUnknownTableEpoch ||
-      origin.home == RowEventNumberAssigner::kUnknownTableEpoch)
+  if (holder.table_epoch == RowEventNumberAssigner::kUnknownTableEpoch ||
+      origin.table_epoch == RowEventNumberAssigner::kUnknownTableEpoch)
     return true;
-  return origin.is_from_log ? holder.home == origin.home : table_of_epoch(holder.home) == table_of_epoch(origin.home);
+  return origin.is_from_log ? holder.table_epoch == origin.table_epoch
+                            : table_of_epoch(holder.table_epoch) == table_of_epoch(origin.table_epoch);
 }
 
 /// Returns the two numbers that an event may get if its own is taken. The second is for a row with the same content as
 /// an earlier row of its table.
-std::array<std::string, 2> fallback_numbers(const NewEvent& event, const std::string& home) {
+std::array<std::string, 2> fallback_event_numbers(const NewEvent& event, const std::string& home) {
   Event shortened;
   static_cast<EventContent&>(shortened) = event;
   const auto whole = detail::with_long_texts({&shortened, 1});
@@ -101,7 +102,7 @@ std::string RowEventNumberAssigner::table_epoch_of(const Event& stored) const {
 }
 
 // Gives the events from `first` on their numbers, and returns for each whether its number was still free. An event
-// keeps its number if that is free or belongs to the same row, and otherwise tries the two fallback_numbers().
+// keeps its number if that is free or belongs to the same row, and otherwise tries the two fallback_event_numbers().
 //
 // The numbers are looked up before the append, because an event that got another one only after a conflict would be
 // stored behind the later ones of its aggregate.
@@ -111,9 +112,9 @@ std::vector<bool> RowEventNumberAssigner::assign(detail::CheckedBatch& batch, st
   std::vector<std::string> numbers;
   for (std::size_t at = 0; at < events.size(); ++at) {
     numbers.push_back(events[at].event_no);
-    if (!is_first_table_epoch(origins[at].home) && detail::row_header(events[at]).empty())
+    if (!is_first_table_epoch(origins[at].table_epoch) && detail::row_header(events[at]).empty())
       batch.relabel(first + at,
-                    [&](NewEvent& event) { detail::set_row_header(event, LogRow::kHome + origins[at].home); });
+                    [&](NewEvent& event) { detail::set_row_header(event, LogRow::kHome + origins[at].table_epoch); });
   }
   std::deque<Event> stored;
   std::unordered_map<std::string, EventNumberOwner> holders(events.size());
@@ -129,12 +130,13 @@ std::vector<bool> RowEventNumberAssigner::assign(detail::CheckedBatch& batch, st
   for (std::size_t at = 0; at < events.size(); ++at) {
     const NewEvent& event = events[at];
     const auto take_number = [&] {
-      const auto [holder, is_new] = holders.try_emplace(event.event_no, EventNumberOwner{&event, origins[at].home});
+      const auto [holder, is_new] =
+          holders.try_emplace(event.event_no, EventNumberOwner{&event, origins[at].table_epoch});
       is_free[at] = is_new;
       return is_new || is_same_row(holder->second, event, origins[at]);
     };
-    if (origins[at].home.empty() || take_number()) continue;
-    for (std::string& spare : fallback_numbers(event, origins[at].home)) {
+    if (origins[at].table_epoch.empty() || take_number()) continue;
+    for (std::string& spare : fallback_event_numbers(event, origins[at].table_epoch)) {
       batch.relabel(first + at, [&](NewEvent& renumbered) {
         renumbered.event_no = std::move(spare);
         detail::shorten_long_texts(renumbered);

@@ -19,8 +19,8 @@ namespace waybill::input {
 
 /// Where an event's row was read.
 struct RowOrigin {
-  std::string home{};       ///< As LogEvent::home. If it is empty, the number alone names the event.
-  bool is_from_log{false};  ///< The row was read from the log, and not from the table.
+  std::string table_epoch{};  ///< As LogEvent::home. If it is empty, the number alone names the event.
+  bool is_from_log{false};    ///< The row was read from the log, and not from the table.
 };
 
 /// Assigns those numbers for one store. Thread-confined. Throws the StorageError of the store.

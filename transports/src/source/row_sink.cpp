@@ -1,7 +1,7 @@
 // The part of MessageSink that stores the rows from a database's log as events. Rows are stored in the order of the
 // log. That includes a row that can't be sent, so that it holds back the later events of its aggregate.
 //
-// take() splits a batch into runs of rows of the same RowKind, and stores each run as a batch of its own:
+// store() splits a batch into runs of rows of the same RowKind, and stores each run as a batch of its own:
 // - `event`: the rows are appended as events.
 // - `deleted_when_due`: the events are stored, and cancelled at once.
 // - `oversized`: one at a time, the row's own event is stored as dead. If that fails, it is treated as unreadable.
@@ -29,7 +29,7 @@ RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.star
 
 }  // namespace
 
-void MessageSink::take(std::span<LogEvent> rows) {
+void MessageSink::store(std::span<LogEvent> rows) {
   prepared_rows_.clear();
   prepared_rows_.reserve(rows.size());
   for (LogEvent& row : rows) prepared_rows_.push_back(prepare_event(row, limits_));
@@ -39,7 +39,8 @@ void MessageSink::take(std::span<LogEvent> rows) {
   };
   for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
     const RowKind row_kind = row_kind_of(first);
-    if (row_kind == RowKind::oversized && store_oversized_as_dead(rows[first], prepared_rows_[first].refusal)) continue;
+    if (row_kind == RowKind::oversized && store_oversized_as_dead(rows[first], prepared_rows_[first].refusal_reason))
+      continue;
     while (end < rows.size() && row_kind != RowKind::oversized && row_kind_of(end) == row_kind) ++end;
     const std::span<LogEvent> alike = rows.subspan(first, end - first);
     begin_rows(alike);
@@ -51,14 +52,14 @@ void MessageSink::take(std::span<LogEvent> rows) {
       if (row_kind == RowKind::event)
         add_row(prepared_rows_[at]);
       else
-        refusals_.push_back(std::move(prepared_rows_[at].refusal));
+        refusal_reasons_.push_back(std::move(prepared_rows_[at].refusal_reason));
     store_batch();
   }
 }
 
 /// Begins a batch for these rows, and says how to turn one of them into a message, should it have to be kept as dead.
 void MessageSink::begin_rows(std::span<LogEvent> rows) {
-  begin([this, rows](std::size_t at) {
+  begin_batch([this, rows](std::size_t at) {
     LogEvent row = rows[at];
     // The event of a valid row has been moved into the batch.
     if (!events().empty()) row.event = events()[at];
@@ -70,7 +71,7 @@ void MessageSink::begin_rows(std::span<LogEvent> rows) {
 
 void MessageSink::add_row(PreparedRow& row) {
   add_event(*std::move(row.event), PathDependentFields::none);
-  refusals_.emplace_back();
+  refusal_reasons_.emplace_back();
 }
 
 // Stores the events of deleted rows as cancelled, so that they are counted, and an operator can still send them.
@@ -85,11 +86,11 @@ void MessageSink::store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std:
     // The event must not be due, or a relay could send it before it is cancelled.
     batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDueDelay; });
     store_batch();
-    if (!refusals_.front().empty()) continue;
+    if (!refusal_reasons_.front().empty()) continue;
     EventFilter filter;
     filter.statuses = {Status::pending};
     filter.event_no = events().front().event_no;
-    retry([&] { (void)undecorated_store_.cancel(filter, LogRow::kGone, 1); });
+    retry_store_call([&] { (void)undecorated_store_.cancel(filter, LogRow::kGone, 1); });
   }
 }
 
@@ -110,9 +111,9 @@ bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string
   const RowOrigin origin = origin_of_row(row);
   const std::string reason = refusal + oversized_reason_suffix(source());
   std::optional<Event> stored;
-  retry([&] {
-    const auto lock = row_numbers().lock();
-    row_numbers().assign(alone, 0, {&origin, 1});
+  retry_store_call([&] {
+    const auto lock = event_number_assigner().lock();
+    event_number_assigner().assign(alone, 0, {&origin, 1});
     durable_store_->append_dead(alone.events(), {&reason, 1});
     stored = undecorated_store_.find(event.event_no);
   });
@@ -141,20 +142,20 @@ bool MessageSink::may_change_event_numbers() const {
   return !row_origins_.empty() && !undecorated_store_.store_traits().has_existing_table;
 }
 
-RowEventNumberAssigner& MessageSink::row_numbers() {
-  return row_numbers_ ? *row_numbers_ : row_numbers_.emplace(undecorated_store_);
+RowEventNumberAssigner& MessageSink::event_number_assigner() {
+  return event_number_assigner_ ? *event_number_assigner_ : event_number_assigner_.emplace(undecorated_store_);
 }
 
 std::vector<AppendResult> MessageSink::append_rows(std::size_t first, std::size_t count) {
   const auto part = events().subspan(first, count);
   const auto origins = std::span(row_origins_).subspan(first, count);
-  const auto lock = row_numbers().lock();
-  const std::vector<bool> was_free = row_numbers().assign(batch_, first, origins);
+  const auto lock = event_number_assigner().lock();
+  const std::vector<bool> was_free = event_number_assigner().assign(batch_, first, origins);
   std::vector<AppendResult> results = store_->append(part);
   for (std::size_t at = 0; at < count; ++at) {
     if (!was_free[at] || results[at].status == AppendStatus::inserted) continue;
     // Another process has taken the number meanwhile.
-    row_numbers().assign(batch_, first + at, origins.subspan(at, 1));
+    event_number_assigner().assign(batch_, first + at, origins.subspan(at, 1));
     results[at] = store_->append(part.subspan(at, 1)).front();
   }
   return results;

@@ -32,7 +32,7 @@ void SourceHealth::note_call_started(const char* what) {
   call_started_at_ = Clock::now();
 }
 
-void SourceHealth::received(std::span<const brokers::Message> messages) {
+void SourceHealth::note_received(std::span<const brokers::Message> messages) {
   std::size_t bytes = 0;
   for (const brokers::Message& message : messages) bytes += message.body.size();
   // A batch that has reached the limit on bytes counts as full, however few messages it has.
@@ -58,8 +58,8 @@ bool SourceHealth::is_keeping_up(std::optional<std::uint64_t> lag) const {
 /// Updates the status after a batch or an error, and returns whether `trouble` has changed. It moves `caught_up_at_`,
 /// from which status() tells how long the source has been behind. A log has a `measured` lag, and a broker at most a
 /// count. A `trouble` for which stands_by() holds is no fault: another relay reads the log.
-bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_t> lag,
-                          const std::optional<LogLag>& measured) {
+bool SourceHealth::update_status(const std::string& trouble, std::optional<std::uint64_t> lag,
+                                 const std::optional<LogLag>& measured) {
   const std::lock_guard lock(mutex_);
   status_.lag = lag;
   if (trouble.empty() || stands_by(trouble)) status_.is_denied = false;
@@ -84,17 +84,18 @@ void SourceHealth::set_denied(bool is_denied) {
 
 void SourceHealth::note_lag_without_rows(const LogLag& measured) {
   // Only the source's own thread writes the trouble, so it may read it without the mutex.
-  report(status_.trouble == kNotConnected ? std::string{} : std::string{status_.trouble}, std::nullopt, measured);
+  update_status(status_.trouble == kNotConnected ? std::string{} : std::string{status_.trouble}, std::nullopt,
+                measured);
 }
 
-void SourceHealth::count(const SourceStatus& counts) {
+void SourceHealth::update_counters(const SourceStatus& counts) {
   const std::lock_guard lock(mutex_);
   for (const auto counter : {&SourceStatus::taken, &SourceStatus::repeated, &SourceStatus::dead, &SourceStatus::lost,
                              &SourceStatus::uncounted_losses})
     status_.*counter = counts.*counter;
 }
 
-void SourceHealth::end() { note_call_started(nullptr); }
+void SourceHealth::note_ended() { note_call_started(nullptr); }
 
 SourceStatus SourceHealth::status() const {
   const std::lock_guard lock(mutex_);

@@ -16,7 +16,7 @@
 namespace waybill::input {
 
 /// The source's database has refused its login or a privilege, which waiting alone will not fix.
-class SourceDenied : public TransportError {
+class SourceAccessDenied : public TransportError {
  public:
   using TransportError::TransportError;
 };
@@ -29,19 +29,20 @@ class SourceHealth {
   /// Notes that the source begins a call that may hang. `what` is a literal such as "its store".
   void note_call_started(const char* what);
   /// Notes what the call to the broker that began with the last note_call_started() has brought.
-  void received(std::span<const brokers::Message> messages);
-  void received(std::span<const LogEvent> rows) { note_batch(rows.size()); }
+  void note_received(std::span<const brokers::Message> messages);
+  void note_received(std::span<const LogEvent> rows) { note_batch(rows.size()); }
   /// Updates the status after a batch or an error. Returns whether `trouble` differs from the previous one.
-  bool report(const std::string& trouble, std::optional<std::uint64_t> lag, const std::optional<LogLag>& measured = {});
-  /// Notes whether the latest error was a SourceDenied. A report without trouble ends that.
+  bool update_status(const std::string& trouble, std::optional<std::uint64_t> lag,
+                     const std::optional<LogLag>& measured = {});
+  /// Notes whether the latest error was a SourceAccessDenied. A report without trouble ends that.
   void set_denied(bool is_denied);
   /// Updates the lag of a log that has returned no rows so far. An earlier error stays, since this does not prove it
   /// over.
   void note_lag_without_rows(const LogLag& measured);
   /// Copies the counters `taken`, `repeated`, `dead`, `lost` and `uncounted_losses`.
-  void count(const SourceStatus& counts);
+  void update_counters(const SourceStatus& counts);
   /// Notes that the source has ended, so that it is neither behind nor hanging from now on.
-  void end();
+  void note_ended();
 
   [[nodiscard]] SourceStatus status() const;
 
@@ -60,7 +61,7 @@ class SourceHealth {
   Clock::time_point caught_up_at_{Clock::now()};  ///< All that came before this time has been read.
   bool has_caught_up_{false};                     ///< Until then, caught_up_at_ may only be the source's start.
   Clock::time_point call_started_at_{Clock::now()};
-  const char* awaited_peer_{"its store"};  ///< What the current call waits for. It is null after end().
+  const char* awaited_peer_{"its store"};  ///< What the current call waits for. It is null after note_ended().
 };
 
 }  // namespace waybill::input

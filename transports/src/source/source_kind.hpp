@@ -1,7 +1,7 @@
 #pragma once
 // A source copies events into the store, either from a message broker or from a database's log. Both kinds run the
-// same loop (BrokerSource) and write through the same MessageSink. A SourceKind holds the values and functions that
-// differ.
+// same loop (BrokerSource) and write through the same MessageSink. A SourceDescriptor holds the values and functions
+// that differ.
 
 #include <functional>
 #include <memory>
@@ -14,23 +14,23 @@ namespace waybill::input {
 
 class MessageSink;
 
-struct SourceKind {
-  std::string name{};              ///< The name is the key of the source's stored place and of its metrics.
-  std::string shown{};             ///< The URL without secrets.
-  const char* peer_description{};  ///< What the source waits for, as its status says it: "its broker".
-  std::size_t in_flight{};         ///< The most messages of a batch.
-  Duration hang_threshold{};       ///< A call of the consumer that takes longer is reported as hanging.
+struct SourceDescriptor {
+  std::string name{};                ///< The name is the key of the source's stored place and of its metrics.
+  std::string redacted_url{};        ///< The URL without secrets.
+  const char* peer_description{};    ///< What the source waits for, as its status says it: "its broker".
+  std::size_t max_batch_messages{};  ///< The most messages of a batch.
+  Duration hang_threshold{};         ///< A call of the consumer that takes longer is reported as hanging.
   /// The consumer's position stays before the events that are not delivered yet, so a store in memory loses none.
   bool position_waits_for_delivery{false};
   bool is_ready_only_at_end{
       false};  ///< The consumer is ready() only when it has returned all that was there at its start.
   std::string unreadable_message_hint{};  ///< The text follows the warning of a message that gives no event.
   /// Turns a message into its events or a refusal. MessageReader::read() explains the arguments.
-  std::function<MessageContent(const brokers::Message&, std::string_view spare_number, const Limits&)> read{};
+  std::function<MessageContent(const brokers::Message&, std::string_view spare_number, const Limits&)> read_message{};
   /// Makes the consumer, which outlives its connections. brokers::Settings explains `reader` and `checkpoint`.
   std::function<std::unique_ptr<brokers::IConsumer>(MessageSink&, const SourceContext&, std::string reader,
                                                     std::string checkpoint)>
-      open{};
+      open_consumer{};
   /// Implements IEventSource::prepare(). The function may be null, and may throw.
   void (*prepare)(MessageSink&){nullptr};
   /// If it is set, it is called instead of IConsumer::receive(), so that no row has to become a message first.
@@ -43,13 +43,13 @@ struct SourceKind {
   bool (*allows_delivery)(const brokers::IConsumer&){nullptr};
 };
 
-/// Leaves `in_flight` and `hang_threshold` unset: reading them would load the broker's client library, which reread()
-/// does not need. Throws ConfigError.
-[[nodiscard]] SourceKind broker_source_kind(const Url& url);
+/// Leaves `max_batch_messages` and `hang_threshold` unset: reading them would load the broker's client library, which
+/// reread() does not need. Throws ConfigError.
+[[nodiscard]] SourceDescriptor describe_broker_source(const Url& url);
 /// Throws ConfigError for wrong options.
-[[nodiscard]] Source make_source(SourceKind kind, BrokerSourceOptions options);
+[[nodiscard]] Source make_source(SourceDescriptor kind, BrokerSourceOptions options);
 /// Implements reread_messages() and reread_rows().
-RereadResult reread(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
+RereadResult reread(const SourceDescriptor& kind, const BrokerSourceOptions& options, const SourceContext& context,
                     const std::function<bool()>& goes_on);
 
 }  // namespace waybill::input

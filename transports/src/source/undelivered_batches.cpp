@@ -2,8 +2,8 @@
 // the log everything is delivered. It also purges the finished events from a store in memory.
 //
 // The relay does not report its deliveries to the source. But event ids rise, so each batch remembers the store's
-// highest id after it was appended (`last_id`). It is delivered once the oldest "blocking" event has a higher id. In a
-// store in memory, every event that has not been purged is blocking, and in any other store every unfinished one.
+// highest id after it was appended (`last_event_id`). It is delivered once the oldest "blocking" event has a higher id.
+// In a store in memory, every event that has not been purged is blocking, and in any other store every unfinished one.
 
 #include "source/undelivered_batches.hpp"
 
@@ -56,7 +56,7 @@ std::optional<Event> UndeliveredBatches::oldest_or_newest_event(bool newest) con
 
 // The store does not purge an event that a subscription has yet to get. So in a store in memory, the oldest remaining
 // event marks the delivered position for both routes and subscriptions.
-void UndeliveredBatches::purge() {
+void UndeliveredBatches::purge_finished_events() {
   purged_at_ = steady_time();
   needs_byte_recount_ = needs_byte_recount_ || !purges_finished_events_;
   if (!purges_finished_events_ || store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX) == 0) return;
@@ -67,12 +67,12 @@ void UndeliveredBatches::purge() {
 
 /// Purges finished events, moves `delivered_` past the batches that have no blocking event left, and returns how many
 /// more bytes the buffer can take.
-std::size_t UndeliveredBatches::refresh() {
+std::size_t UndeliveredBatches::refresh_and_get_free_bytes() {
   oldest_blocking_event_ = oldest_or_newest_event(false);
   const bool is_blocked = oldest_blocking_event_ && !is_final(oldest_blocking_event_->publish_status);
   const bool is_due = steady_time() - purged_at_ >= kPurgeInterval;
-  if (oldest_blocking_event_ && (!is_blocked || is_due)) purge();
-  for (; !batches_.empty() && (!oldest_blocking_event_ || batches_.front().last_id < oldest_blocking_event_->id);
+  if (oldest_blocking_event_ && (!is_blocked || is_due)) purge_finished_events();
+  for (; !batches_.empty() && (!oldest_blocking_event_ || batches_.front().last_event_id < oldest_blocking_event_->id);
        batches_.pop_front()) {
     buffered_bytes_ -= batches_.front().bytes;
     delivered_ = std::move(batches_.front().progress);
@@ -88,8 +88,8 @@ std::size_t UndeliveredBatches::refresh() {
 }
 
 bool UndeliveredBatches::purge_and_check_remaining() {
-  purge();
-  (void)refresh();
+  purge_finished_events();
+  (void)refresh_and_get_free_bytes();
   return !batches_.empty();
 }
 
@@ -110,7 +110,7 @@ void UndeliveredBatches::recount_buffered_bytes() {
     if (events.empty()) break;
     page.after_id = events.back().id;
     for (const Event& event : events) {
-      batch = std::find_if(batch, batches_.end(), [&](const Batch& one) { return one.last_id >= event.id; });
+      batch = std::find_if(batch, batches_.end(), [&](const Batch& one) { return one.last_event_id >= event.id; });
       if (batch != batches_.end()) batch->bytes += event.event_payload.size() + kEventOverheadBytes;
     }
   }

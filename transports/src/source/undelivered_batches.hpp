@@ -27,13 +27,13 @@ class UndeliveredBatches {
   /// Notes a batch whose events have just been appended.
   void add(LogProgress progress, std::size_t bytes);
   /// Purges the finished events, updates delivered(), and returns how many more bytes the buffer can take.
-  [[nodiscard]] std::size_t refresh();
+  [[nodiscard]] std::size_t refresh_and_get_free_bytes();
   /// Purges and refreshes at once, and returns whether an unfinished batch is left.
   [[nodiscard]] bool purge_and_check_remaining();
   /// Forgets all batches, and what was delivered.
   void clear();
 
-  /// The following methods answer as of the last refresh().
+  /// The following methods answer as of the last refresh_and_get_free_bytes().
   [[nodiscard]] const LogProgress& delivered() const noexcept { return delivered_; }
   [[nodiscard]] bool is_empty() const noexcept { return batches_.empty(); }
   /// Returns whether the store is full, and nothing has been delivered or tried for a while.
@@ -45,7 +45,7 @@ class UndeliveredBatches {
  private:
   struct Batch {
     LogProgress progress;
-    std::int64_t last_id;
+    std::int64_t last_event_id;
     std::size_t bytes;
     Duration added_at;
   };
@@ -53,7 +53,7 @@ class UndeliveredBatches {
   [[nodiscard]] std::optional<Event> oldest_or_newest_event(bool newest) const;
   /// Selects the events that keep the position from advancing: the unfinished ones, or all in a store that is purged.
   [[nodiscard]] EventFilter filter_of_blocking_events() const;
-  void purge();
+  void purge_finished_events();
   void recount_buffered_bytes();
 
   IEventRepository& store_;

@@ -50,7 +50,7 @@ Gate::Gate(zmq::socket_t& socket, Entrance entrance)
     : listener_(std::move(entrance)),
       forward_endpoint_(random_abstract_endpoint()),
       is_outbound_(false),
-      max_queued_memory_(static_cast<std::int64_t>(listener_.most_waiting_bytes)) {
+      max_queued_memory_(static_cast<std::int64_t>(listener_.max_queued_bytes)) {
   const pid_t self = ::getpid();
   if (zmq_setsockopt(socket.handle(), ZMQ_IPC_FILTER_PID, &self, sizeof self) != 0) throw zmq::error_t();
   socket.bind(forward_endpoint_);
@@ -71,7 +71,7 @@ void Gate::start() {
   epoll_ = OwnedDescriptor{::epoll_create1(EPOLL_CLOEXEC)};
   if (!epoll_) throw std::system_error(errno, std::generic_category(), "epoll");
   std::uint32_t none = 0;
-  watch(proxy_thread_wakeup_.item().fd, &proxy_thread_wakeup_, none, EPOLLIN);
+  update_epoll_events(proxy_thread_wakeup_.item().fd, &proxy_thread_wakeup_, none, EPOLLIN);
   buffer_.resize(kForwardBufferBytes);
   thread_ = detail::start_thread([this] { run(); });
 }
@@ -129,7 +129,8 @@ void Gate::run() {
     if (stop_ && (links_.empty() || now >= last_moment)) return;
     const bool rests = stop_ || now < accept_paused_until_;
     const bool admits = !rests && !is_input_paused_ && links_awaiting_zmq_accept_ < kMaxLinksAwaitingAccept;
-    watch(listener_.listening.get(), &listener_, listener_epoll_events_, admits ? std::uint32_t{EPOLLIN} : 0);
+    update_epoll_events(listener_.listening.get(), &listener_, listener_epoll_events_,
+                        admits ? std::uint32_t{EPOLLIN} : 0);
     const int longest = rests ? static_cast<int>(kAcceptRetryDelay.count()) : -1;
     const int ready = ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), longest);
     for (const epoll_event& event : std::span{events}.first(static_cast<std::size_t>(std::max(ready, 0)))) {
@@ -157,10 +158,10 @@ void Gate::accept_connection() {
 
   auto made = std::make_unique<ProxiedLink>();
   ProxiedLink& link = *made;
-  link.peer = {&link, std::move(caller)};
-  link.socket = {&link, std::move(called)};
-  if (is_outbound_) std::swap(link.peer, link.socket);
-  const int inner = link.socket.connection.get();
+  link.peer_end = {&link, std::move(caller)};
+  link.zmq_end = {&link, std::move(called)};
+  if (is_outbound_) std::swap(link.peer_end, link.zmq_end);
+  const int inner = link.zmq_end.connection.get();
   // Bytes in this send buffer have been counted but have not reached libzmq, so receive() may reset the estimate while
   // they still wait. A small buffer bounds that error.
   if (!is_outbound_)
@@ -168,7 +169,7 @@ void Gate::accept_connection() {
   // libzmq sees this name as its peer's address, by which account_received_message() finds the link of a message.
   link.name = is_outbound_ ? std::to_string(inner) : local_socket_name(inner);
   ++links_awaiting_zmq_accept_;
-  watch(link);
+  update_epoll_events(link);
   if (!is_outbound_) add_queued_memory(kMemoryBytesPerConnection);
   const std::lock_guard lock(mutex_);
   links_[link.name] = std::move(made);
@@ -198,29 +199,29 @@ OwnedDescriptor Gate::connect_to_peer() {
 void Gate::on_event(LinkEnd& end, std::uint32_t events) {
   ProxiedLink& link = *end.link;
   if (link.is_closed) return;
-  const bool is_peer = &end == &link.peer;
-  if (!end.unsent.empty()) send_to(end, std::exchange(end.unsent, {}));
+  const bool is_peer = &end == &link.peer_end;
+  if (!end.unsent_bytes.empty()) send_to(end, std::exchange(end.unsent_bytes, {}));
   if ((end.epoll_events & EPOLLIN) != 0 && events != EPOLLOUT) {
     if (is_peer && is_input_paused_) {
       link.is_paused = true;
       paused_links_.push_back(&link);
     } else {
-      forward_bytes(end, is_peer ? link.socket : link.peer);
+      forward_bytes(end, is_peer ? link.zmq_end : link.peer_end);
     }
   }
-  if (link.peer.has_send_failed && link.socket.has_send_failed) mark_link_closed(link);
-  watch(link);
+  if (link.peer_end.has_send_failed && link.zmq_end.has_send_failed) mark_link_closed(link);
+  update_epoll_events(link);
 }
 
 void Gate::forward_bytes(LinkEnd& from, LinkEnd& to) {
   ProxiedLink& link = *from.link;
-  const bool is_peer = &from == &link.peer;
+  const bool is_peer = &from == &link.peer_end;
   const std::size_t most = is_peer && !is_outbound_ ? std::size_t{kUntrustedPeerReadBytes} : buffer_.size();
   const ssize_t got = ::recv(from.connection.get(), buffer_.data(), most, 0);
   if (got < 0 && is_errno_retryable()) return;
   if (got <= 0) return mark_link_closed(link);
   const std::string_view bytes{buffer_.data(), static_cast<std::size_t>(got)};
-  if (is_peer) count(link, bytes);
+  if (is_peer) account_peer_bytes(link, bytes);
   // The first bytes from libzmq show that it has accepted the connection.
   if (!is_peer && !std::exchange(link.is_accepted_by_zmq, true)) --links_awaiting_zmq_accept_;
   if (!link.is_closed) send_to(to, bytes);
@@ -231,12 +232,12 @@ void Gate::send_to(LinkEnd& end, std::string_view bytes) {
   if (sent < 0 && !is_errno_retryable())
     end.has_send_failed = true;
   else
-    end.unsent = bytes.substr(static_cast<std::size_t>(std::max<ssize_t>(sent, 0)));
+    end.unsent_bytes = bytes.substr(static_cast<std::size_t>(std::max<ssize_t>(sent, 0)));
 }
 
 /// Adds the frames that end in these bytes from a peer to the estimate. It cuts off an inbound peer that has sent more
 /// than kMaxUnreceivedBytesPerPeer, apart from heartbeats, since one of its messages was last received.
-void Gate::count(ProxiedLink& link, std::string_view bytes) {
+void Gate::account_peer_bytes(ProxiedLink& link, std::string_view bytes) {
   std::int64_t load = 0;
   std::int64_t kept = 0;
   link.frame_parser.read(bytes, [&](std::uint64_t size, bool is_command) {
@@ -266,19 +267,19 @@ bool Gate::is_heartbeat(ProxiedLink& link, std::uint64_t size, bool is_command) 
 
 /// Updates what epoll watches on both ends. An end is read only while the other one has nothing unsent, which
 /// passes backpressure on.
-void Gate::watch(ProxiedLink& link) {
-  for (LinkEnd* end : {&link.peer, &link.socket}) {
-    const bool is_peer = end == &link.peer;
-    const LinkEnd& other = is_peer ? link.socket : link.peer;
-    std::uint32_t events = end->unsent.empty() ? 0 : std::uint32_t{EPOLLOUT};
-    if (other.unsent.empty() && !other.has_send_failed && !(is_peer && link.is_paused)) events |= EPOLLIN;
-    watch(end->connection.get(), end, end->epoll_events, link.is_closed ? 0 : events);
+void Gate::update_epoll_events(ProxiedLink& link) {
+  for (LinkEnd* end : {&link.peer_end, &link.zmq_end}) {
+    const bool is_peer = end == &link.peer_end;
+    const LinkEnd& other = is_peer ? link.zmq_end : link.peer_end;
+    std::uint32_t events = end->unsent_bytes.empty() ? 0 : std::uint32_t{EPOLLOUT};
+    if (other.unsent_bytes.empty() && !other.has_send_failed && !(is_peer && link.is_paused)) events |= EPOLLIN;
+    update_epoll_events(end->connection.get(), end, end->epoll_events, link.is_closed ? 0 : events);
   }
 }
 
 /// Changes the events that epoll watches from `epoll_events` to `events`. A descriptor with none leaves the set, where
 /// its hang-up would be reported again and again.
-void Gate::watch(int descriptor, void* tag, std::uint32_t& epoll_events, std::uint32_t events) {
+void Gate::update_epoll_events(int descriptor, void* tag, std::uint32_t& epoll_events, std::uint32_t events) {
   if (events == epoll_events) return;
   epoll_event event{.events = events, .data = {.ptr = tag}};
   const int change = events == 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD;
@@ -293,7 +294,7 @@ void Gate::mark_link_closed(ProxiedLink& link) {
 void Gate::resume_and_close_links() {
   for (; !is_input_paused_ && !paused_links_.empty(); paused_links_.pop_front()) {
     paused_links_.front()->is_paused = false;
-    watch(*paused_links_.front());
+    update_epoll_events(*paused_links_.front());
   }
   for (ProxiedLink* link : std::exchange(closed_links_, {})) {
     if (link->is_paused) std::erase(paused_links_, link);

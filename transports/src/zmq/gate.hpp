@@ -29,7 +29,7 @@ namespace waybill::transports {
 /// The listening socket and the limits of a gate that peers connect to.
 struct Entrance {
   OwnedDescriptor listening;
-  std::size_t most_waiting_bytes{0};  ///< of all peers together; each frame counts 128 more than its size
+  std::size_t max_queued_bytes{0};  ///< of all peers together; each frame counts 128 more than its size
   bool encrypted{false};
   std::function<void(const char*)> on_refusal;  ///< It gets a constant text, in the gate's thread.
 };
@@ -65,15 +65,15 @@ class Gate {
   struct LinkEnd {
     ProxiedLink* link{nullptr};
     OwnedDescriptor connection;
-    std::string unsent{};           ///< Nothing more is read from the other end until this has gone.
+    std::string unsent_bytes{};     ///< Nothing more is read from the other end until this has gone.
     bool has_send_failed{false};    ///< Nothing can be sent, but there may be something left to read.
     std::uint32_t epoll_events{0};  ///< epoll's events
   };
 
   /// Joins a peer to the socket.
   struct ProxiedLink {
-    LinkEnd peer;
-    LinkEnd socket;
+    LinkEnd peer_end;
+    LinkEnd zmq_end;
     std::string name{};
     FrameSizeParser frame_parser{};
     /// The load that has come from this peer since one of its messages was last received.
@@ -91,13 +91,13 @@ class Gate {
   void on_event(LinkEnd& end, std::uint32_t events);
   void forward_bytes(LinkEnd& from, LinkEnd& to);
   static void send_to(LinkEnd& end, std::string_view bytes);
-  void count(ProxiedLink& link, std::string_view bytes);
+  void account_peer_bytes(ProxiedLink& link, std::string_view bytes);
   [[nodiscard]] bool is_heartbeat(ProxiedLink& link, std::uint64_t size, bool is_command) const;
   [[nodiscard]] std::int64_t estimated_frame_memory(std::uint64_t frame_size) const;
   [[nodiscard]] std::int64_t account_received_message(const Frames& frames);
   void add_queued_memory(std::int64_t load);
-  void watch(ProxiedLink& link);
-  void watch(int descriptor, void* tag, std::uint32_t& epoll_events, std::uint32_t events);
+  void update_epoll_events(ProxiedLink& link);
+  void update_epoll_events(int descriptor, void* tag, std::uint32_t& epoll_events, std::uint32_t events);
   void mark_link_closed(ProxiedLink& link);
   /// Lets held links go on if the gate is open, and closes those that have ended.
   void resume_and_close_links();

@@ -74,14 +74,14 @@ class RecordingDestination final : public ITransport {
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
     return deliver_in_order(events, [this](const Event& event) {
       const Timestamp time = clock_->now();
-      Outcome outcome = decide(event);
+      Outcome outcome = next_outcome(event);
       attempts_.push_back({event, time, outcome});
       return outcome;
     });
   }
 
  private:
-  [[nodiscard]] Outcome decide(const Event& event) {
+  [[nodiscard]] Outcome next_outcome(const Event& event) {
     if (is_down_) return Outcome::unavailable("the test has taken it down");
     if (!failures_.empty()) {
       Outcome outcome = failures_.front().second;

@@ -81,7 +81,7 @@ class TestRelay {
       delivered += step.delivered;
       if (step.claimed > 0 || step.more) {
         attempts += std::max<std::size_t>(step.claimed, 1);
-        if (attempts > max_attempts_) give_up();
+        if (attempts > max_attempts_) throw_too_many_attempts();
       } else if (clock_->now() < end) {
         clock_->set(step.next_due > clock_->now() ? std::min(*step.next_due, end) : end);
       } else {
@@ -157,7 +157,7 @@ class TestRelay {
     return service;
   }
 
-  [[noreturn]] void give_up() {
+  [[noreturn]] void throw_too_many_attempts() {
     relay_.finish();  // The test may go on, and must find the last outcomes in the store.
     backing_.sync();
     std::string message = "the run has not ended after " + std::to_string(max_attempts_) + " attempts (max_attempts)";

@@ -25,9 +25,9 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
     : statements_(statements.driver()),
       dialect_(*statements.driver().dialect),
       model_(std::move(model)),
-      original_(std::move(original)),
+      original_facts_(std::move(original)),
       table_(copies_table_name(model_.delivery_table)),
-      key_(key_of(original_, model_)),
+      key_(key_of(original_facts_, model_)),
       copied_columns_(key_) {
   for (const auto& [ours, theirs] : model_.columns)
     if (!is_among(copied_columns_, theirs)) copied_columns_.push_back(theirs);
@@ -41,9 +41,9 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
 // - {original_of} finds the row of a given copy, and can use the index of the original.
 // - {newer_copy} finds other copies, under the alias `newer`, with the same key as `c`.
 void RowCopies::build_sql_fragments() {
-  facts_ = read_facts(statements_, table_);
-  for (Column& copy : facts_.columns)
-    if (const Column* original = original_.column(copy.name))
+  copies_facts_ = read_facts(statements_, table_);
+  for (Column& copy : copies_facts_.columns)
+    if (const Column* original = original_facts_.column(copy.name))
       copy.is_copy_of_integer_column = holds_integers(*original);
   std::vector<std::string> order = key_;
   if (!model_.order.empty()) order.insert(order.begin(), model_.order);
@@ -53,10 +53,10 @@ void RowCopies::build_sql_fragments() {
   std::vector<std::string> index_column_sql;
   std::string definitions;
   for (const std::string& name : copied_columns_) {
-    const Column& original = *original_.column(name);
+    const Column& original = *original_facts_.column(name);
     const Column copy = copy_column_named(name);
     definitions += dialect_.quoted(name) + " " + desired_copy_column(original).definition + ",\n    ";
-    values.push_back(dialect_.as_copy_column_value(dialect_.in_row(original), copy));
+    values.push_back(dialect_.as_copy_column_value(dialect_.column_value_sql(original), copy));
     // The key's columns come first, and only they go into the joins and the index.
     if (values.size() > key_.size()) continue;
     links.push_back("c." + dialect_.quoted(name) + " = " + values.back());
@@ -68,14 +68,14 @@ void RowCopies::build_sql_fragments() {
   // A row with the key of a copy but another event number is a new event, so the joins compare the number too. If
   // either number is NULL, the key alone decides.
   if (finds_number) {
-    const std::string theirs = dialect_.in_row(*original_.column(number->second));
+    const std::string theirs = dialect_.column_value_sql(*original_facts_.column(number->second));
     links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " +
                     dialect_.as_copy_column_value(theirs, copy_column_named(number->second)) + ", 1 = 1)");
     back_links.push_back(links.back());
   }
   sql_fragments_ = {
       {"copy", table_},
-      {"original", dialect_.quoted_table(original_.name)},
+      {"original", dialect_.quoted_table(original_facts_.name)},
       {"definitions", definitions},
       {"copied", join_formatted_columns(copied_columns_, "{name}")},
       {"copied_values", list_of(values)},
@@ -89,7 +89,7 @@ void RowCopies::build_sql_fragments() {
       {"newer_copy", join_formatted_columns(key_, "newer.{name} = c.{name}", " AND ")},
       {"copy_order", join_formatted_columns(order, "t.{name}")},
       {"filter",
-       model_.filter.empty() ? "1 = 1" : "(" + dialect_.normalized_filter_sql(original_, model_.filter) + ")"},
+       model_.filter.empty() ? "1 = 1" : "(" + dialect_.normalized_filter_sql(original_facts_, model_.filter) + ")"},
   };
   sql_fragments_["number_index"] =
       finds_number
@@ -102,15 +102,15 @@ void RowCopies::build_sql_fragments() {
 // so a trigger that was made for other columns or another filter is recognised by its name alone.
 void RowCopies::build_trigger_fragments() {
   const char* const statement = model_.filter.empty() ? "copy_new_row" : "copy_new_row_if";
-  Names names{{"copied_values", join_formatted_columns(copied_columns_, "t.{name}")},
-              {"new_values", join_formatted_columns(copied_columns_, "NEW.{name}")},
-              {"is_new", join_formatted_columns(key_, "t.{name} = NEW.{name}", " AND ")}};
+  PlaceholderValues names{{"copied_values", join_formatted_columns(copied_columns_, "t.{name}")},
+                          {"new_values", join_formatted_columns(copied_columns_, "NEW.{name}")},
+                          {"is_new", join_formatted_columns(key_, "t.{name} = NEW.{name}", " AND ")}};
   sql_fragments_["trigger"] = table_ + "_" + short_hash_of(render(statement, names));
   // A trigger that read its row from the table would fail every INSERT once the table has another name. So the row is
   // built from NEW instead, with all the columns that the copy and the filter need.
   if (!dialect_.traits().triggers_follow_renames) {
     std::vector<std::string> needed = copied_columns_;
-    for (const Column& column : original_.columns)
+    for (const Column& column : original_facts_.columns)
       if (!is_among(copied_columns_, column.name) && sql_mentions_name(model_.filter, column.name))
         needed.push_back(column.name);
     names["original"] = "(SELECT " + join_formatted_columns(needed, "NEW.{name} AS {name}") + ")";
@@ -124,9 +124,9 @@ void RowCopies::build_trigger_fragments() {
 
 // Returns the dialect's query `name` with the fragments filled in, or an empty text if the dialect has no such query.
 // An entry of `more` overrides the fragment of the same name.
-std::string RowCopies::render(std::string_view name, Names more) const {
+std::string RowCopies::render(std::string_view name, PlaceholderValues more) const {
   more.insert(sql_fragments_.begin(), sql_fragments_.end());
-  return replaced(statements_.driver().text(name), more);
+  return expand_placeholders(statements_.driver().text(name), more);
 }
 
 // Repeats `form` for each column, with its quoted name in place of {name}, as in `t."a" DESC, t."b" DESC`.
@@ -134,7 +134,7 @@ std::string RowCopies::join_formatted_columns(const std::vector<std::string>& na
                                               const char* separator) const {
   std::vector<std::string> parts;
   parts.reserve(names.size());
-  for (const std::string& name : names) parts.push_back(replaced(form, {{"name", dialect_.quoted(name)}}));
+  for (const std::string& name : names) parts.push_back(expand_placeholders(form, {{"name", dialect_.quoted(name)}}));
   return list_of(parts, separator);
 }
 
@@ -147,14 +147,14 @@ bool RowCopies::is_used_in_calculations(const Column& original) const {
 }
 
 RowCopies::Column RowCopies::copy_column_named(const std::string& name) const {
-  const Column* there = facts_.column(name);
-  return there != nullptr ? *there : desired_copy_column(*original_.column(name));
+  const Column* there = copies_facts_.column(name);
+  return there != nullptr ? *there : desired_copy_column(*original_facts_.column(name));
 }
 
 // Returns whether the column's copy may refuse values that the original accepts. A copy whose type merely differs from
 // the one that it would get today is fine, since changing the type rewrites the table while writers wait.
 bool RowCopies::is_copy_column_too_narrow(const Column& original) const {
-  const Column* copy = facts_.column(original.name);
+  const Column* copy = copies_facts_.column(original.name);
   if (copy == nullptr || !dialect_.traits().enforces_types) return false;
   const auto has_type_of = [&](const Column& other) {
     return copy->type == other.type || copy->type.starts_with(other.type + "(");  // MariaDB says bigint(20).
@@ -194,9 +194,10 @@ std::string RowCopies::copy_all_rows_sql(bool as_delivered) const {
 
 std::vector<RowCopies::Trigger> RowCopies::triggers() {
   // The query's columns are the members of Trigger. Only names of the form TABLE_HASH that {trigger} has are kept.
-  std::vector<Trigger> found = rows_of(statements_.get(triggers_sql_).add(original_.name), [](const Statement& row) {
-    return Trigger{std::string(row.text(0)), row.integer(1) != 0, row.integer(2) != 0};
-  });
+  std::vector<Trigger> found =
+      rows_of(statements_.get(triggers_sql_).add(original_facts_.name), [](const Statement& row) {
+        return Trigger{std::string(row.text(0)), row.integer(1) != 0, row.integer(2) != 0};
+      });
   const std::size_t size = sql_fragments_.at("trigger").size();
   std::erase_if(found,
                 [&](const Trigger& one) { return one.name.size() != size || !one.name.starts_with(table_ + "_"); });
@@ -218,16 +219,16 @@ void RowCopies::require_current_trigger() {
 
 Finding RowCopies::missing_trigger_finding() const {
   return {Finding::Level::warning, "trigger",
-          "table '" + original_.name +
+          "table '" + original_facts_.name +
               "' has no trigger that copies its rows, so each search for new rows reads the whole "
               "table, and misses a row that was deleted before or has the key of a deleted one",
           std::string(dialect_.traits().trigger_advice)};
 }
 
-Finding RowCopies::finding(std::int64_t among) {
+Finding RowCopies::health_finding(std::int64_t among) {
   if (!has_active_copy_trigger(triggers())) return missing_trigger_finding();
   // Both tables may have changed since this connection was opened.
-  const TableFacts now = read_facts(statements_, original_.name);
+  const TableFacts now = read_facts(statements_, original_facts_.name);
   RowCopies current(statements_, with_actual_column_names(now, model_), now);
   for (const std::string& name : current.copied_columns_)
     if (current.is_copy_column_too_narrow(*now.column(name)))

@@ -28,9 +28,9 @@ class RowCopies {
   RowCopies(Statements& statements, TableModel model, TableFacts original);
 
   [[nodiscard]] const std::string& table() const noexcept { return table_; }
-  [[nodiscard]] const TableFacts& original() const noexcept { return original_; }
+  [[nodiscard]] const TableFacts& original_facts() const noexcept { return original_facts_; }
   /// Describes the table of copies, which has no columns if it is not there.
-  [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
+  [[nodiscard]] const TableFacts& copies_facts() const noexcept { return copies_facts_; }
   /// Returns the key columns of the user's table, which the copies also have.
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
   /// Returns the model under which the table of copies is adopted.
@@ -38,9 +38,9 @@ class RowCopies {
 
   /// Creates the table and the trigger or fits them to the user's table, and copies the rows that have no copy yet.
   /// Changes are logged. `is_first` says that no `init` has completed before.
-  void create(bool is_first, const LogSink& log);
-  /// Returns the statements that do what create() does in a database without the table and the trigger.
-  [[nodiscard]] std::vector<std::string> script() const;
+  void create_or_update(bool is_first, const LogSink& log);
+  /// Returns the statements that do what create_or_update() does in a database without the table and the trigger.
+  [[nodiscard]] std::vector<std::string> creation_script() const;
   /// Return the name and the text of the metadata entry ("note") that records which copied column serves each field.
   /// The next `init` compares it with the mapping to find fields that have moved to another column.
   [[nodiscard]] std::string field_map_entry_name() const;
@@ -52,7 +52,7 @@ class RowCopies {
 
   /// Reports whether the trigger runs and the copies' columns are wide enough, and whether any of the `among` rows with
   /// the highest keys lacks a copy.
-  [[nodiscard]] Finding finding(std::int64_t among);
+  [[nodiscard]] Finding health_finding(std::int64_t among);
   /// Copies new rows unless the trigger exists. Call it in a transaction, on one connection at a time.
   void copy_rows_unless_triggered();
   /// Locks the originals of these copies without waiting, and returns the copies whose originals others have locked.
@@ -71,7 +71,7 @@ class RowCopies {
   /// Reads the table of copies, and derives the parts of the SQL from both tables.
   void build_sql_fragments();
   void build_trigger_fragments();
-  [[nodiscard]] std::string render(std::string_view name, Names more = {}) const;
+  [[nodiscard]] std::string render(std::string_view name, PlaceholderValues more = {}) const;
   [[nodiscard]] std::string join_formatted_columns(const std::vector<std::string>& names, const char* form,
                                                    const char* separator = ", ") const;
   [[nodiscard]] std::string copy_all_rows_sql(bool as_delivered) const;
@@ -90,12 +90,12 @@ class RowCopies {
   [[nodiscard]] bool has_active_copy_trigger(const std::vector<Trigger>& all) const;
   [[nodiscard]] Finding missing_trigger_finding() const;
 
-  // The steps of create(): adopted_copies_init.cpp.
+  // The steps of create_or_update(): adopted_copies_init.cpp.
   void execute(const std::string& sql, const std::string& doing);
-  /// A field had the column `from` of the copies at the last `init`, and now has `to`.
+  /// A field had the column `from_column` of the copies at the last `init`, and now has `to_column`.
   struct MovedField {
-    std::string from;
-    std::string to;
+    std::string from_column;
+    std::string to_column;
   };
   [[nodiscard]] std::map<std::string, std::string> columns_by_field() const;
   [[nodiscard]] std::vector<std::string> lacking_columns() const;
@@ -116,12 +116,12 @@ class RowCopies {
   Statements statements_;
   const Dialect& dialect_;
   TableModel model_;
-  TableFacts original_;
+  TableFacts original_facts_;
   std::string table_;
-  TableFacts facts_;
+  TableFacts copies_facts_;
   std::vector<std::string> key_;
   std::vector<std::string> copied_columns_;  ///< The key's columns, followed by the other mapped ones.
-  Names sql_fragments_;
+  PlaceholderValues sql_fragments_;
   std::string triggers_sql_;
   std::string catch_up_sql_;
   std::string remove_sql_;

@@ -19,7 +19,7 @@ void log_if_set(const LogSink& log, LogLevel level, const std::string& text) {
 
 // Existing rows are copied before the trigger is created, so that they come first and no writer waits for them. The
 // trigger does not explain its errors here, since tools that run scripts would split its body at each semicolon.
-std::vector<std::string> RowCopies::script() const {
+std::vector<std::string> RowCopies::creation_script() const {
   std::vector<std::string> statements{render("create_copy_table"),    copy_all_rows_sql(model_.skip_existing),
                                       render("create_copy_function"), render("drop_stray_trigger"),
                                       render("create_copy_trigger"),  copy_all_rows_sql(false)};
@@ -34,10 +34,10 @@ void RowCopies::execute(const std::string& sql, const std::string& doing) {
 // Creates or alters the table of copies, copies the rows that have no copy, and renews the trigger. If the trigger is
 // new, a second pass copies the rows that were inserted before it existed. Last, unfinished copies get their values for
 // new or changed columns: from their original rows, or failing that from the field's former column.
-void RowCopies::create(bool is_first, const LogSink& log) {
+void RowCopies::create_or_update(bool is_first, const LogSink& log) {
   std::vector<std::string> changed;
   std::vector<MovedField> moves;
-  if (facts_.columns.empty()) {
+  if (copies_facts_.columns.empty()) {
     execute(render("create_copy_table"), "create table " + table_);
   } else {
     moves = moved_fields();
@@ -45,17 +45,18 @@ void RowCopies::create(bool is_first, const LogSink& log) {
     for (std::string& name : widen_columns(log)) changed.push_back(std::move(name));
     if (model_.skip_existing && !is_first && first_integer(*statements_.prepare(render("copy_any_pending"))))
       log_if_set(log, LogLevel::warning,
-                 "existing=skip holds only at the first `init`, so the pending events of table '" + original_.name +
+                 "existing=skip holds only at the first `init`, so the pending events of table '" +
+                     original_facts_.name +
                      "' will be delivered; if they were sent already, `waybill cancel --status pending` gives them up");
   }
-  const std::string doing = "copy the rows of '" + original_.name + "'";
+  const std::string doing = "copy the rows of '" + original_facts_.name + "'";
   execute(copy_all_rows_sql(is_first && model_.skip_existing), doing);
   if (renew_trigger(!changed.empty(), log)) execute(copy_all_rows_sql(false), doing);
   for (const MovedField& move : moves)
-    if (!is_among(changed, move.to)) changed.push_back(move.to);
+    if (!is_among(changed, move.to_column)) changed.push_back(move.to_column);
   for (const std::string& name : changed) {
-    const std::string value =
-        dialect_.as_copy_column_value(dialect_.in_row(*original_.column(name)), copy_column_named(name));
+    const std::string value = dialect_.as_copy_column_value(dialect_.column_value_sql(*original_facts_.column(name)),
+                                                            copy_column_named(name));
     execute(render("copy_fill_column", {{"column", dialect_.quoted(name)}, {"value", value}}), doing);
   }
   for (const MovedField& move : moves) copy_moved_field_values(move);
@@ -84,7 +85,7 @@ std::string RowCopies::field_map_entry_text() const {
 
 std::vector<std::string> RowCopies::lacking_columns() const {
   std::vector<std::string> lacking = copied_columns_;
-  std::erase_if(lacking, [&](const std::string& name) { return facts_.column(name) != nullptr; });
+  std::erase_if(lacking, [&](const std::string& name) { return copies_facts_.column(name) != nullptr; });
   return lacking;
 }
 
@@ -104,18 +105,18 @@ std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
   for (const std::string& line : split_at(*note, "\n")) {
     const std::size_t tab = line.find('\t');
     const auto field = now.find(line.substr(0, tab));
-    const Column* from = facts_.column(line.substr(tab + 1));
-    if (field != now.end() && from != nullptr && from != facts_.column(field->second))
+    const Column* from = copies_facts_.column(line.substr(tab + 1));
+    if (field != now.end() && from != nullptr && from != copies_facts_.column(field->second))
       moves.push_back({from->name, field->second});
   }
   // Refuse a chain of renames, such as `b` to `c` and then `a` to `b`. The copies' column `b` still has the values of
   // the former `b`, which unfinished events would deliver as those of `a`.
   for (const MovedField& move : moves) {
-    const Column* taken = facts_.column(move.to);
-    const auto leaves_it = [&](const MovedField& other) { return facts_.column(other.from) == taken; };
-    if (original_.column(move.from) == nullptr && std::any_of(moves.begin(), moves.end(), leaves_it) &&
-        has_unfinished_values(move.to))
-      refuse_table(model_, "its column " + move.from + " now has the name " + move.to +
+    const Column* taken = copies_facts_.column(move.to_column);
+    const auto leaves_it = [&](const MovedField& other) { return copies_facts_.column(other.from_column) == taken; };
+    if (original_facts_.column(move.from_column) == nullptr && std::any_of(moves.begin(), moves.end(), leaves_it) &&
+        has_unfinished_values(move.to_column))
+      refuse_table(model_, "its column " + move.from_column + " now has the name " + move.to_column +
                                ", which another mapped column had. Nothing was changed; rename those columns in " +
                                table_ + " as in your table, delete the note '" + field_map_entry_name() +
                                "' from waybill_note, and run `waybill init` again");
@@ -129,8 +130,8 @@ std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
 std::vector<RowCopies::MovedField> RowCopies::infer_moved_fields() {
   const std::vector<std::string> lacking = lacking_columns();
   std::vector<std::string> lost;
-  for (const Column& copy : facts_.columns)
-    if (!copy.name.starts_with("waybill_") && original_.column(copy.name) == nullptr) lost.push_back(copy.name);
+  for (const Column& copy : copies_facts_.columns)
+    if (!copy.name.starts_with("waybill_") && original_facts_.column(copy.name) == nullptr) lost.push_back(copy.name);
   std::vector<MovedField> moves;
   for (std::size_t at = 0; at < lost.size() && !lacking.empty(); ++at) {
     if (lost.size() == lacking.size())
@@ -149,8 +150,10 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
   for (const std::string& name : lacking) {
     // A column that is shared with other fields is renamed only if they all follow it.
     const auto renamed = std::find_if(moves.begin(), moves.end(), [&](const MovedField& move) {
-      const auto parts = [&](const MovedField& other) { return other.from == move.from && other.to != name; };
-      return move.to == name && original_.column(move.from) == nullptr &&
+      const auto parts = [&](const MovedField& other) {
+        return other.from_column == move.from_column && other.to_column != name;
+      };
+      return move.to_column == name && original_facts_.column(move.from_column) == nullptr &&
              std::none_of(moves.begin(), moves.end(), parts);
     });
     if (renamed == moves.end()) {
@@ -158,10 +161,10 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
               "add a column to " + table_);
       continue;
     }
-    execute(
-        "ALTER TABLE " + table_ + " RENAME COLUMN " + dialect_.quoted(renamed->from) + " TO " + dialect_.quoted(name),
-        "rename a column of " + table_);
-    log_if_set(log, LogLevel::info, "renamed the column " + renamed->from + " of " + table_ + " to " + name);
+    execute("ALTER TABLE " + table_ + " RENAME COLUMN " + dialect_.quoted(renamed->from_column) + " TO " +
+                dialect_.quoted(name),
+            "rename a column of " + table_);
+    log_if_set(log, LogLevel::info, "renamed the column " + renamed->from_column + " of " + table_ + " to " + name);
   }
   if (!lacking.empty()) build_sql_fragments();
   return lacking;
@@ -169,8 +172,8 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
 
 // A field that has moved to another column keeps its old value in the unfinished copies that have got no new one.
 void RowCopies::copy_moved_field_values(const MovedField& move) {
-  const Column* from = facts_.column(move.from);
-  const Column to = copy_column_named(move.to);
+  const Column* from = copies_facts_.column(move.from_column);
+  const Column to = copy_column_named(move.to_column);
   if (from == nullptr || holds_times(*from) != holds_times(to)) return;
   const std::string old_value = dialect_.quoted(from->name);
   const std::string column = dialect_.quoted(to.name);
@@ -183,13 +186,14 @@ void RowCopies::copy_moved_field_values(const MovedField& move) {
 
 std::vector<std::string> RowCopies::widen_columns(const LogSink& log) {
   std::vector<std::string> outgrown = copied_columns_;
-  std::erase_if(outgrown, [&](const std::string& name) { return !is_copy_column_too_narrow(*original_.column(name)); });
+  std::erase_if(outgrown,
+                [&](const std::string& name) { return !is_copy_column_too_narrow(*original_facts_.column(name)); });
   for (const std::string& name : outgrown) {
     const std::string column = dialect_.quoted(name);
     const std::string doing = "change the type of a column of " + table_;
-    const Column wanted = desired_copy_column(*original_.column(name));
+    const Column wanted = desired_copy_column(*original_facts_.column(name));
     // A time can't be converted to a number whose unit is unknown, nor back, although it can become a text. So the
-    // values are cleared, and create() reads those of unfinished copies again from the originals.
+    // values are cleared, and create_or_update() reads those of unfinished copies again from the originals.
     if (holds_times(wanted) != holds_times(copy_column_named(name)) &&
         wanted.type != dialect_.copy_column_for({}, false).type)
       execute("UPDATE " + table_ + " SET " + column + " = NULL", doing);
@@ -198,9 +202,9 @@ std::vector<std::string> RowCopies::widen_columns(const LogSink& log) {
     };
     std::vector<std::string> key;
     std::transform(key_.begin(), key_.end(), std::back_inserter(key), index_column_sql);
-    const bool is_indexed_number = std::any_of(facts_.indexes.begin(), facts_.indexes.end(), [&](const auto& index) {
-      return index.name == "idx_number" && index.columns == std::vector{name};
-    });
+    const bool is_indexed_number = std::any_of(
+        copies_facts_.indexes.begin(), copies_facts_.indexes.end(),
+        [&](const auto& index) { return index.name == "idx_number" && index.columns == std::vector{name}; });
     execute(
         render("copy_change_column",
                {{"column", column},
@@ -228,10 +232,11 @@ bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
     if (is_missing) {
       const std::string explained = render("copy_new_row_explained");
       execute(render("drop_stray_trigger"), "create a trigger");
-      execute(render("create_copy_trigger", explained.empty() ? Names{} : Names{{"copying", explained}}),
+      execute(render("create_copy_trigger",
+                     explained.empty() ? PlaceholderValues{} : PlaceholderValues{{"copying", explained}}),
               "create a trigger");
       log_if_set(log, LogLevel::info,
-                 "table '" + original_.name + "' has no status, so the new trigger " + name +
+                 "table '" + original_facts_.name + "' has no status, so the new trigger " + name +
                      " copies each row that is inserted to " + table_);
     }
   } catch (const StorageError& error) {
@@ -243,10 +248,10 @@ bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
   }
   for (const Trigger& other : old) {
     if (other.name == name) continue;
-    execute(dialect_.drop_trigger(other.name), "drop a trigger");
-    log_if_set(
-        log, LogLevel::info,
-        "dropped the trigger " + other.name + " of table '" + original_.name + "', which was for another mapping");
+    execute(dialect_.drop_trigger_sql(other.name), "drop a trigger");
+    log_if_set(log, LogLevel::info,
+               "dropped the trigger " + other.name + " of table '" + original_facts_.name +
+                   "', which was for another mapping");
   }
   return is_missing;
 }

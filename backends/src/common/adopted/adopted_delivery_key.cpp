@@ -55,11 +55,11 @@ std::vector<Finding> delivery_key_findings(Statements& statements, const Adopted
 void alter_delivery_key_types(Statements& statements, const AdoptedTable& table, const LogSink& log) {
   const std::string& delivery = table.model().delivery_table;
   for (const auto& [source_column, delivery_column] : mismatched_key_columns(statements, table)) {
-    const Names names{{"delivery", delivery},
-                      {"column", delivery_column.name},
-                      {"type", source_column.definition},
-                      {"collation", source_column.collation}};
-    statements.driver().execute(replaced(statements.text("change_delivery_key"), names),
+    const PlaceholderValues names{{"delivery", delivery},
+                                  {"column", delivery_column.name},
+                                  {"type", source_column.definition},
+                                  {"collation", source_column.collation}};
+    statements.driver().execute(expand_placeholders(statements.text("change_delivery_key"), names),
                                 "change the type of a column of " + delivery);
     if (log)
       log(LogLevel::info,

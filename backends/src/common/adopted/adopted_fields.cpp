@@ -35,7 +35,7 @@ std::string computed_raw_item_sql(const Dialect& dialect, const std::string& fro
 void AdoptedTable::resolve_json_path_fields() {
   for (const auto& [field, text] : model_.paths) {
     if (!maps_field(json_container_key(field))) continue;
-    const Column& whole = mapped(json_container_key(field));
+    const Column& whole = mapped_column(json_container_key(field));
     std::vector<std::string> values;
     for (const detail::JsonPath& path : detail::parse_json_paths(text))
       values.push_back(dialect_->json_text_at_path_sql(whole, path));
@@ -47,7 +47,7 @@ void AdoptedTable::resolve_json_path_fields() {
 
 const TableFacts::Column* AdoptedTable::source_column_of(std::string_view name) const {
   if (const auto found = json_path_fields_.find(name); found != json_path_fields_.end()) return &found->second;
-  return maps_field(name) ? &mapped(name) : nullptr;
+  return maps_field(name) ? &mapped_column(name) : nullptr;
 }
 
 std::string AdoptedTable::mapped_constant(std::string_view name) const {
@@ -58,7 +58,7 @@ std::string AdoptedTable::mapped_constant(std::string_view name) const {
 // Returns SQL for a time that lies within JSON. A due time there counts only while the row is pending: Waybill never
 // rewrites the JSON, and a failed row that still had a due time would seem to wait for a retry.
 std::string AdoptedTable::json_time_sql(std::string_view name) const {
-  std::string time = times_->read_text(in_row(*source_column_of(name)));
+  std::string time = times_->parse_text_sql(column_value_sql(*source_column_of(name)));
   if (name != "next_retry_time") return time;
   return "CASE WHEN " + status_in_condition({&model_.status.pending}) + " THEN " + time + " END";
 }
@@ -82,9 +82,9 @@ std::string AdoptedTable::header_items_sql() const {
     add(field.substr(detail::kHeaderField.size()), source_field_sql(field));
   // With key_type = "column", one more header says that the aggregate_id was a number in its column.
   if (mapped_constant(detail::kKeyTypeField) == "column" && maps_field("aggregate_id")) {
-    const Column& key = mapped("aggregate_id");
-    const std::string is_integer =
-        key.is_copy_of_integer_column ? in_row(key) + " IS NOT NULL" : dialect_->stored_integer_condition(key);
+    const Column& key = mapped_column("aggregate_id");
+    const std::string is_integer = key.is_copy_of_integer_column ? column_value_sql(key) + " IS NOT NULL"
+                                                                 : dialect_->stored_integer_condition(key);
     if (!is_integer.empty()) add(detail::kKeyTypeHeader, "CASE WHEN " + is_integer + " THEN 'number' END");
   }
   return items;
@@ -102,7 +102,7 @@ std::string AdoptedTable::raw_value_sql(std::string_view name) const {
   const std::string headers = is_payload ? "" : header_items_sql();
   for (const std::string& items : {type, headers})
     if (!items.empty()) front = dialect_->concat_sql(front, items);
-  if (maps_field(name)) return dialect_->as_tagged_raw_value(front, mapped(name));
+  if (maps_field(name)) return dialect_->as_tagged_raw_value(front, mapped_column(name));
   // The constant is written in hexadecimal, because braces in it would be taken for placeholders.
   if (const std::string constant = mapped_constant(name); !constant.empty())
     return dialect_->concat_sql(dialect_->concat_sql(front, tag_sql_literal(RawValueTag::text)),

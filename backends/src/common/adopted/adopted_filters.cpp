@@ -21,9 +21,9 @@ constexpr const char* kFilterSeparator = "}";
 constexpr const char* kFieldSeparator = "{";
 
 struct KnownFilter {
-  std::string named;  ///< The delivery table that the model asked for.
+  std::string requested_table;  ///< The delivery table that the model asked for.
   std::string delivery_table;
-  std::string scope;
+  std::string metadata_scope;
   std::string filter;
 };
 using KnownFilters = std::vector<KnownFilter>;
@@ -49,17 +49,17 @@ KnownFilters known_filters(Statements& statements, const TableModel& model) {
 template <class Fits>
 const KnownFilter* first_filter(const KnownFilters& filters, const TableModel& model, Fits fits) {
   const auto found = std::find_if(filters.begin(), filters.end(), [&](const KnownFilter& one) {
-    return one.named == model.delivery_table && fits(one);
+    return one.requested_table == model.delivery_table && fits(one);
   });
   return found == filters.end() ? nullptr : &*found;
 }
 
 bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const std::string& a, const std::string& b) {
   const Dialect& dialect = *statements.driver().dialect;
-  const std::string text =
-      replaced(statements.text("adopted_row_of_both"), {{"source", dialect.quoted_table(facts.name)},
-                                                        {"filter", dialect.normalized_filter_sql(facts, a)},
-                                                        {"other_filter", dialect.normalized_filter_sql(facts, b)}});
+  const std::string text = expand_placeholders(statements.text("adopted_row_of_both"),
+                                               {{"source", dialect.quoted_table(facts.name)},
+                                                {"filter", dialect.normalized_filter_sql(facts, a)},
+                                                {"other_filter", dialect.normalized_filter_sql(facts, b)}});
   try {
     return first_integer(*statements.driver().prepare(text)).has_value();
   } catch (const StorageError& error) {
@@ -76,10 +76,10 @@ FilterStateLocation state_location_of_filter(Statements& statements, const Table
   const KnownFilter* own =
       first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; });
   const KnownFilter* used = own != nullptr ? own : first_filter(filters, model, [](const KnownFilter& one) {
-    return one.delivery_table == one.named;
+    return one.delivery_table == one.requested_table;
   });
   if (used == nullptr) return {model.delivery_table, model.table};
-  FilterStateLocation state{used->delivery_table, used->scope};
+  FilterStateLocation state{used->delivery_table, used->metadata_scope};
   const auto warn = [&](const KnownFilter& other, const char* advice) {
     state.findings = {{Finding::Level::warning, "filter",
                        "table '" + model.table +
@@ -87,7 +87,7 @@ FilterStateLocation state_location_of_filter(Statements& statements, const Table
                        advice}};
   };
   for (const KnownFilter& other : filters)
-    if (other.scope == used->scope && other.delivery_table != used->delivery_table)
+    if (other.metadata_scope == used->metadata_scope && other.delivery_table != used->delivery_table)
       warn(other,
            "let one of them deliver all it has, give it a new delivery_table, run `waybill init`, and add its "
            "subscriptions anew");
@@ -123,21 +123,22 @@ FilterStateLocation assign_state_to_filter(Statements& statements, const TableMo
   const auto is_served = [&] { return source_table_entry(statements.driver(), model.delivery_table).find(statements); };
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
-    state.scope = edited->scope;
+    state.metadata_scope = edited->metadata_scope;
     state.decision_message =
         "has rows in common with the filter " + edited->filter + ", so it keeps that filter's state";
   } else if (const KnownFilter* other = first_filter(filters, model, [](const KnownFilter&) { return true; })) {
     state.delivery_table =
         model.delivery_table.substr(0, 40) + "_" + short_hash_of(model.delivery_table + model.filter);
-    state.scope = fitted(model.table + "/" + state.delivery_table);
+    state.metadata_scope = fitted(model.table + "/" + state.delivery_table);
     state.decision_message = "has no row in common with the filter " + other->filter + ", so it gets " +
                              state.delivery_table + ", and pauses and subscriptions of its own";
   } else if (has_notes && !is_served() && first_integer(statements.named("adopted_is_served").add(model.table))) {
-    state.scope = fitted(model.table + "/" + state.delivery_table);
+    state.metadata_scope = fitted(model.table + "/" + state.delivery_table);
     state.decision_message = "gets pauses and subscriptions of its own";
   }
-  state.note = list_of({model.delivery_table, state.delivery_table, state.scope, model.filter}, kFieldSeparator) +
-               kFilterSeparator + note;
+  state.note_to_write =
+      list_of({model.delivery_table, state.delivery_table, state.metadata_scope, model.filter}, kFieldSeparator) +
+      kFilterSeparator + note;
   return state;
 }
 

@@ -38,7 +38,7 @@ std::string KeyReuseDetector::key_ranges_entry_name(const TableModel& model) {
 KeyReuseDetector::SavedKeyState KeyReuseDetector::SavedKeyState::of(const AdoptedTable& table) {
   return {.key_ranges_entry_name = KeyReuseDetector::key_ranges_entry_name(table.model()),
           .table = table.facts().name,
-          .key = table.key().front()};
+          .key_column = table.key().front()};
 }
 
 std::optional<KeyReuseDetector::SavedKeyState> KeyReuseDetector::SavedKeyState::parse(std::string_view text) {
@@ -49,11 +49,11 @@ std::optional<KeyReuseDetector::SavedKeyState> KeyReuseDetector::SavedKeyState::
 
 std::string KeyReuseDetector::SavedKeyState::text() const {
   return list_of({std::to_string(highest_used_key), std::to_string(newest_row_key), fingerprint, key_ranges_entry_name,
-                  table, key},
+                  table, key_column},
                  "\n");
 }
 
-void KeyReuseDetector::start(Statements& statements, const AdoptedTable& table) {
+void KeyReuseDetector::write_initial_state(Statements& statements, const AdoptedTable& table) {
   if (table.is_numbered_by_key()) key_state_entry(table.model()).add(statements, SavedKeyState::of(table).text());
 }
 
@@ -64,9 +64,9 @@ void KeyReuseDetector::after_restore(Statements& statements, Timestamp now) {
     return std::pair(std::string(row.text(0)), SavedKeyState::parse(row.text(1)));
   };
   for (auto& [name, note] : rows_of(statements.named("adopted_key_notes"), read)) {
-    if (!note || read_facts(statements, note->table).column(note->key) == nullptr) continue;
+    if (!note || read_facts(statements, note->table).column(note->key_column) == nullptr) continue;
     const Dialect& dialect = *statements.driver().dialect;
-    const auto query = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key) + ") FROM " +
+    const auto query = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key_column) + ") FROM " +
                                                    dialect.quoted_table(note->table));
     const std::int64_t highest = first_integer(*query).value_or(0);
     note->highest_used_key = kHighestKey;

@@ -28,7 +28,7 @@ class KeyReuseDetector {
 
   [[nodiscard]] static std::string key_ranges_entry_name(const TableModel& model);
   /// Writes the first note during `init`, so that a restore finds the table even if no relay ran before the backup.
-  static void start(Statements& statements, const AdoptedTable& table);
+  static void write_initial_state(Statements& statements, const AdoptedTable& table);
   /// Implements renumber_keys_after_restore().
   static void after_restore(Statements& statements, Timestamp now);
 
@@ -47,7 +47,7 @@ class KeyReuseDetector {
     std::string fingerprint{};                  ///< That row's fingerprint, or empty once the row is known to be gone.
     std::string key_ranges_entry_name{};
     std::string table{};  ///< Table and key are kept for a restore, which knows no mapping.
-    std::string key{};
+    std::string key_column{};
 
     [[nodiscard]] static SavedKeyState of(const AdoptedTable& table);
     [[nodiscard]] static std::optional<SavedKeyState> parse(std::string_view text);

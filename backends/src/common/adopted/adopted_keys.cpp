@@ -102,8 +102,9 @@ std::string AdoptedTable::event_no_from_key_sql() const {
   // The application's table may reuse a key at any time, but the table of copies never reuses an id. So the copy's id
   // is appended, unless it equals the key.
   if (user_visible_key_ != key_) {
-    const std::string id = dialect_->text_of(in_row(first_key()));
-    number = dialect_->concat_sql(number, "CASE WHEN " + dialect_->text_of(in_row(*column(user_visible_key_.front()))) +
+    const std::string id = dialect_->text_of(column_value_sql(first_key()));
+    number = dialect_->concat_sql(number, "CASE WHEN " +
+                                              dialect_->text_of(column_value_sql(*column(user_visible_key_.front()))) +
                                               " = " + id + " THEN '' ELSE " + dialect_->concat_sql("'@'", id) + " END");
   }
   return dialect_->concat_sql(number, generation_suffix_sql());
@@ -120,42 +121,42 @@ std::string AdoptedTable::generation_suffix_sql() const {
   const std::string as_number = " AS " + std::string(dialect_->traits().integer_type) + ")";
   std::string text = "CASE";
   for (std::size_t range = 0; range < KeyReuseDetector::kMaxKeyRanges; ++range)
-    text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + in_row(first_key()) + " BETWEEN CAST(" +
-            field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
+    text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + column_value_sql(first_key()) +
+            " BETWEEN CAST(" + field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
             dialect_->concat_sql("'@'", "TRIM(" + field(range, 2) + ")");
   return dialect_->as_comparable_text(text + " ELSE '' END");
 }
 
 bool AdoptedTable::has_separate_event_no_column() const {
-  return maps_field("event_no") && key_ != Columns{mapped("event_no").name};
+  return maps_field("event_no") && key_ != Columns{mapped_column("event_no").name};
 }
 
 /// Returns whether it takes a fingerprint to tell a row from an earlier one with the same key. The event number does
 /// that instead if it has a column other than the key, and an UPDATE can read that column as text.
 bool AdoptedTable::needs_row_fingerprint() const {
-  return !has_separate_event_no_column() || !dialect_->can_read_text_in_update(mapped("event_no"));
+  return !has_separate_event_no_column() || !dialect_->can_read_text_in_update(mapped_column("event_no"));
 }
 
 /// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which
 /// identifies the columns that went into it. Columns that Waybill or the server updates are left out. The delivery
 /// table keeps the fingerprint in its column `remark`.
-std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
+std::pair<std::string, std::string> AdoptedTable::fingerprint_sql_and_prefix() const {
   Columns names;
   const auto add = [&](const std::string& name) {
-    const auto writes_it = [&](std::string_view ours) { return maps_field(ours) && mapped(ours).name == name; };
+    const auto writes_it = [&](std::string_view ours) { return maps_field(ours) && mapped_column(ours).name == name; };
     if (!column(name)->auto_updated && std::none_of(kWrittenBackColumns.begin(), kWrittenBackColumns.end(), writes_it))
       names.push_back(name);
   };
   if (has_separate_event_no_column()) {
-    add(mapped("event_no").name);
+    add(mapped_column("event_no").name);
   } else {
-    if (maps_field("create_time")) add(mapped("create_time").name);
+    if (maps_field("create_time")) add(mapped_column("create_time").name);
     if (!model_.order.empty()) add(model_.order);
     // A pending row whose fingerprint changes is taken for a new event. If the delivery table assigns the ids, that
     // would move an edited row behind later ones, so there the content counts only if nothing else is available.
     if (key_is_id_ || names.empty())
       for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
-        if (maps_field(name)) add(mapped(name).name);
+        if (maps_field(name)) add(mapped_column(name).name);
   }
   std::string types;
   std::vector<const Column*> columns;
@@ -164,7 +165,7 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
     types += name + column(name)->type + column(name)->collation;
   }
   const std::string front = "row " + short_hash_of(types);
-  return {dialect_->fingerprint("'" + front + "'", columns), front};
+  return {dialect_->fingerprint_sql("'" + front + "'", columns), front};
 }
 
 /// Returns the condition that the delivery row `d` belongs to the row `t`, not to an earlier row with its key. Only a
@@ -180,7 +181,7 @@ std::string AdoptedTable::same_row_condition() const {
   if (!needs_row_fingerprint())
     return is_old + "d.event_no = " + registration_value_sql("event_no") + " OR d.event_no LIKE " +
            table_name_literal_sql(":%") + " OR COALESCE(d.fail_reason, '') LIKE 'column %event_no%')";
-  const auto [text, front] = fingerprint();
+  const auto [text, front] = fingerprint_sql_and_prefix();
   return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
 }
 
@@ -191,7 +192,7 @@ void AdoptedTable::build_key_range_fragments() {
   Columns in_table, values;
   bool has_bounds = true;
   for (const std::string& name : index != nullptr ? index->columns : key_) {
-    in_table.push_back(in_row(*column(name)));
+    in_table.push_back(column_value_sql(*column(name)));
     values.push_back(key_is_id_ ? in_table.back() : dialect_->as_parameter(*column(name)));
     has_bounds = has_bounds && can_serve_as_range_bound(*column(name));
   }
@@ -214,7 +215,7 @@ void AdoptedTable::build_key_fragments() {
   for (const std::string& name : key_) {
     const std::string ours =
         key_is_id_ ? "id" : "source_key" + (beside.empty() ? "" : "_" + std::to_string(beside.size() + 1));
-    const std::string theirs = in_row(*column(name));
+    const std::string theirs = column_value_sql(*column(name));
     in_table.push_back(theirs);
     beside.push_back(ours);
     links.push_back("d." + ours + " = " + theirs);
@@ -247,7 +248,7 @@ void AdoptedTable::build_key_fragments() {
   sql_fragments_["shown_key"] = key_text_sql();
   sql_fragments_["has_key"] = valid_key_condition();
   sql_fragments_["same"] = same_row_condition();
-  sql_fragments_["fingerprint"] = fingerprint().first;
+  sql_fragments_["fingerprint"] = fingerprint_sql_and_prefix().first;
   // The column is renamed so that no column in the user's filter becomes ambiguous.
   sql_fragments_["generations"] =
       !is_numbered_by_key_ ? ""

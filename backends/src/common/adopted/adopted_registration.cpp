@@ -56,7 +56,7 @@ bool AdoptedStore::register_before_claim(const ClaimRequest& request, bool waits
 // Registers rows without claiming them, and returns true if it should be called again. The caller paces itself, so this
 // always does a full search. After a result of false the caller may sleep until the next commit. So the check for
 // replaced rows may be put off only while a backlog is being registered, and the result is then true.
-bool AdoptedStore::discover(bool waits) {
+bool AdoptedStore::discover_new_rows(bool waits) {
   if (waits || is_backlog_registered_) replaced_row_check_pacer_.make_due();
   const bool compares = replaced_row_check_pacer_.is_due();
   registration_chunk_rows_ = kMaxRegistrationChunk;
@@ -106,8 +106,8 @@ bool AdoptedStore::scan_all_and_register(const ClaimRequest& request) {
 std::optional<std::int64_t> AdoptedStore::last_key_of_next_chunk() {
   if (!table_.key_is_id()) return std::nullopt;
   const std::int64_t lowest = traits().signed_ids ? std::numeric_limits<std::int64_t>::min() : 0;
-  const std::int64_t registered = first_integer(named("adopted_highest_id")).value_or(lowest);
-  return first_integer(add_key(named("adopted_pending_key"), registered).add(registration_chunk_rows_ - 1));
+  const std::int64_t registered = first_integer(named_statement("adopted_highest_id")).value_or(lowest);
+  return first_integer(add_key(named_statement("adopted_pending_key"), registered).add(registration_chunk_rows_ - 1));
 }
 
 Statement& AdoptedStore::bind_upper_key_bound(Statement& statement, const KeyRange& range) const {
@@ -119,7 +119,7 @@ Statement& AdoptedStore::bind_upper_key_bound(Statement& statement, const KeyRan
 std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRange range) {
   std::optional<KeyReuseDetector> reuse;
   if (table_.is_numbered_by_key())
-    reuse.emplace(rows_, table_, [this](std::string_view name) -> Statement& { return named(name); });
+    reuse.emplace(rows_, table_, [this](std::string_view name) -> Statement& { return named_statement(name); });
   const bool is_reused = reuse && reuse->detect_reused_keys(now());
   if (is_reused) {
     // Rows with lower keys are new, too, and come first.
@@ -127,7 +127,7 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRan
     range.after_key.reset();
   }
   Statement& insert =
-      named(range.after_key ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
+      named_statement(range.after_key ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
   const std::size_t found =
       (range.after_key ? add_key(insert, *range.after_key) : bind_upper_key_bound(insert, range)).add(most).run();
   if (reuse && (is_reused || found != 0)) reuse->record_highest_row();
@@ -140,8 +140,9 @@ std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRan
 // progress is kept until it is settled, because its holder's token could match the event that replaces it.
 void AdoptedStore::delete_replaced_deliveries(const KeyRange& range) {
   replaced_row_check_pacer_.begin();
-  const std::vector<std::int64_t> ids = lock_and_delete_deliveries(
-      [&] { return integers(bind_upper_key_bound(named("adopted_replaced"), range).add(kMaxRegistrationChunk)); });
+  const std::vector<std::int64_t> ids = lock_and_delete_deliveries([&] {
+    return integers(bind_upper_key_bound(named_statement("adopted_replaced"), range).add(kMaxRegistrationChunk));
+  });
   note_changed(*this, ids);
   if (ids.size() != kMaxRegistrationChunk) replaced_row_check_pacer_.end();
 }
@@ -150,11 +151,12 @@ void AdoptedStore::delete_replaced_deliveries(const KeyRange& range) {
 // has given them a special status, by which adopted_flawed finds them.
 std::vector<Event> AdoptedStore::mark_invalid_rows_dead() {
   if (!table_.may_have_invalid_rows()) return {};
-  std::vector<Event> dead = rows_of(named("adopted_flawed"), read_dead_event);
+  std::vector<Event> dead = rows_of(named_statement("adopted_flawed"), read_dead_event);
   if (dead.empty()) return dead;
   const std::vector<std::int64_t> ids = ids_of(dead);
-  in_parts(ids,
-           [&](auto part) { rows_.get_list(text("adopted_give_up"), part.size()).add_now().add_list(part).run(); });
+  in_parts(ids, [&](auto part) {
+    rows_.get_list(query_text("adopted_give_up"), part.size()).add_now().add_list(part).run();
+  });
   const std::size_t told = unreported_dead_events_.size();
   show(ids);
   unreported_dead_events_.resize(told);  // If the table also refuses the row, the event is still reported once.
@@ -171,7 +173,8 @@ void AdoptedStore::delete_obsolete_deliveries() {
   // row must stay while one of them still needs the event.
   const bool is_needed = !table_.key_is_id() && has_subscriptions(rows_, traits().name);
   const auto tidied = [&](std::string_view name, std::string_view id) -> Statement& {
-    return get_unless_still_needed(rows_, text(name), is_needed ? table_.render(not_needed_condition(*this, id)) : "");
+    return get_with_unneeded_condition(rows_, query_text(name),
+                                       is_needed ? table_.render(not_needed_condition(*this, id)) : "");
   };
   const Timestamp done_before = now() - kDeliveredRowRetention;
   const auto search = [&] {
@@ -181,7 +184,7 @@ void AdoptedStore::delete_obsolete_deliveries() {
     return ids;
   };
   if (!table_.model().status.in_progress.empty())
-    lock_and_delete_deliveries([&] { return integers(named("adopted_given_back")); });
+    lock_and_delete_deliveries([&] { return integers(named_statement("adopted_given_back")); });
   // While the subscriptions' note is locked, no replay can queue an event that is about to be forgotten.
   if (!is_needed || (!search().empty() && lock_metadata_entry(note_name(*this, kSubscriptionsNote), false)))
     lock_and_delete_deliveries(search);

@@ -71,7 +71,7 @@ void follow_rename(Statements& statements, ResolvedTableModel& found, bool is_in
 
 /// Maps the create_time of a domain_event_outbox that has one. It also gives the order unless the key is a number,
 /// which then is the events' id.
-void add_create_time(const Dialect& dialect, const TableFacts& facts, TableModel& model) {
+void map_create_time(const Dialect& dialect, const TableFacts& facts, TableModel& model) {
   const TableFacts::Column* time = facts.column("create_time");
   if (time == nullptr || model.columns.contains("create_time") || model.paths.contains("create_time")) return;
   const std::string type = time->type.substr(0, time->type.find_first_of("( "));
@@ -116,7 +116,7 @@ ResolvedTableModel resolve_table_model(Statements& statements, const TableModel&
     model->table = models.back().table;
     TableModel spelt = with_actual_column_names(facts, *model);
     if (given.layout == detail::kDomainEventLayout || given == *known_table(detail::kDomainEventLayout))
-      add_create_time(*statements.driver().dialect, facts, spelt);
+      map_create_time(*statements.driver().dialect, facts, spelt);
     return {std::move(spelt), std::move(facts)};
   }
 }
@@ -124,7 +124,7 @@ ResolvedTableModel resolve_table_model(Statements& statements, const TableModel&
 AdoptedTable make_adopted_table(Statements& statements, const TableModel& model, TableFacts facts,
                                 std::vector<std::string> original_key = {}) {
   const Dialect& dialect = *statements.driver().dialect;
-  std::shared_ptr<const ColumnTimes> times = dialect.times_of(statements, model, facts);
+  std::shared_ptr<const TimeColumnSql> times = dialect.make_time_column_sql(statements, model, facts);
   return {model, std::move(facts), std::move(times), dialect, std::move(original_key)};
 }
 
@@ -145,13 +145,13 @@ struct DeliveryTablesPlan {
     ResolvedTableModel found = resolve_table_model(statements, given);
     follow_rename(statements, found, true);
     if (!found.new_name.empty()) rename = {renamed_table_entry(statements.driver(), found.model).name, found.new_name};
-    filter = assign_state_to_filter(statements, found.model, found.facts);
+    filter_location = assign_state_to_filter(statements, found.model, found.facts);
     model = std::move(found.model);
-    model.delivery_table = filter.delivery_table;
+    model.delivery_table = filter_location.delivery_table;
     const std::string_view create = statements.text("create_delivery_table");
     if (RowCopies::are_needed_for(model)) {
       time_zone_assumption =
-          statements.driver().dialect->times_of(statements, model, found.facts)->time_zone_assumption();
+          statements.driver().dialect->make_time_column_sql(statements, model, found.facts)->time_zone_assumption();
       copies = std::make_unique<RowCopies>(statements, model, found.facts);
       script = AdoptedTable::render_delivery(create, model);
     } else {
@@ -161,7 +161,7 @@ struct DeliveryTablesPlan {
   }
 
   TableModel model;
-  FilterStateLocation filter;
+  FilterStateLocation filter_location;
   std::optional<std::pair<std::string, std::string>> rename;  ///< The note to be set, and its value.
   std::optional<AdoptedTable> table;
   std::unique_ptr<RowCopies> copies;
@@ -182,15 +182,15 @@ InitializedTable read_initialized_table(Statements& statements, const TableModel
     AdoptedTable table = make_adopted_table(statements, model, std::move(facts));
     require_own_delivery_table(model, recorded_source_table(statements, model));
     for (Finding& finding : delivery_key_findings(statements, table)) filter.findings.push_back(std::move(finding));
-    return {std::move(table), std::move(filter.scope), std::move(filter.findings), nullptr};
+    return {std::move(table), std::move(filter.metadata_scope), std::move(filter.findings), nullptr};
   }
   auto copies = std::make_unique<RowCopies>(statements, model, facts);
   require_own_delivery_table(model, recorded_source_table(statements, model));
   copies->require_current_trigger();
-  facts = copies->facts();
+  facts = copies->copies_facts();
   if (facts.columns.empty()) throw_missing_side_table(model, copies->table());
   AdoptedTable table = make_adopted_table(statements, copies->model(), std::move(facts), copies->key());
-  return {std::move(table), std::move(filter.scope), std::move(filter.findings), std::move(copies)};
+  return {std::move(table), std::move(filter.metadata_scope), std::move(filter.findings), std::move(copies)};
 }
 
 std::pair<TableModel, TableFacts> resolve_model_and_table(Statements& statements, const TableModel& model) {
@@ -240,14 +240,15 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
         statements.driver().execute(std::string(functions), "create the functions that read existing tables");
       make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
-      if (plan.copies) plan.copies->create(!served, log);
+      if (plan.copies) plan.copies->create_or_update(!served, log);
       if (plan.table) alter_delivery_key_types(statements, *plan.table, log);
-      if (plan.table) KeyReuseDetector::start(statements, *plan.table);
+      if (plan.table) KeyReuseDetector::write_initial_state(statements, *plan.table);
       if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
-      if (!plan.filter.note.empty()) statements.set_note(plan.filter.note_name, plan.filter.note);
+      if (!plan.filter_location.note_to_write.empty())
+        statements.set_note(plan.filter_location.note_name, plan.filter_location.note_to_write);
       source_table_entry(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
-      if (log && !plan.filter.decision_message.empty())
-        log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.decision_message);
+      if (log && !plan.filter_location.decision_message.empty())
+        log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter_location.decision_message);
       if (log && !plan.time_zone_assumption.empty()) log(LogLevel::info, plan.time_zone_assumption);
     });
   };
@@ -281,10 +282,11 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
   const DeliveryTablesPlan plan(connect(), *chosen);
   text += plan.script + "\n\n";
   if (plan.copies)
-    for (const std::string& statement : plan.copies->script()) text += statement + ";\n\n";
+    for (const std::string& statement : plan.copies->creation_script()) text += statement + ";\n\n";
   // In hexadecimal, no tool that runs the script finds a quote or a delimiter in the filter.
-  if (!plan.filter.note.empty())
-    text += note(plan.filter.note_name, driver.dialect->text_from_hex(hex_digits_of(plan.filter.note)));
+  if (!plan.filter_location.note_to_write.empty())
+    text += note(plan.filter_location.note_name,
+                 driver.dialect->text_from_hex(hex_digits_of(plan.filter_location.note_to_write)));
   text += served(plan.model);
   if (plan.copies)
     text += note(plan.copies->field_map_entry_name(),

@@ -36,7 +36,7 @@ std::vector<std::int64_t> AdoptedStore::write_back_or_mark_dead(std::span<const 
   std::vector<std::int64_t> refused;
   bool singly = writes_back_row_by_row_;
   try {
-    if (!singly && rows_.run_for_ids(text("adopted_show"), ids) == ids.size()) return refused;
+    if (!singly && rows_.run_for_ids(query_text("adopted_show"), ids) == ids.size()) return refused;
   } catch (const StorageError& error) {
     if (!is_refusal(error)) throw;
     writes_back_row_by_row_ = !is_in_transaction();
@@ -54,7 +54,7 @@ std::vector<std::int64_t> AdoptedStore::write_back_or_mark_dead(std::span<const 
   if (!are_settled) return refused;
   // A conflict clause or a trigger may silently ignore the change. Such a row would be delivered again and again.
   const auto unshown = [&](std::span<const std::int64_t> part) {
-    return integers(rows_.get_list(text("adopted_unshown"), part.size()).add_list(part));
+    return integers(rows_.get_list(query_text("adopted_unshown"), part.size()).add_list(part));
   };
   in_parts(ids, [&](auto part) {
     for (const std::int64_t id : unshown(part)) {
@@ -74,10 +74,10 @@ std::vector<std::int64_t> AdoptedStore::write_back_or_mark_dead(std::span<const 
 // transaction is repeated, the same attempt then gets that reason without running the UPDATE again.
 std::optional<std::string> AdoptedStore::try_write_back(std::int64_t id) {
   const std::array one{id};
-  const std::pair attempt{id, first_integer(named("adopted_state").add_id(id)).value_or(0)};
+  const std::pair attempt{id, first_integer(named_statement("adopted_state").add_id(id)).value_or(0)};
   if (const auto known = refusal_reasons_.find(attempt); known != refusal_reasons_.end()) return known->second;
   try {
-    rows_.run_for_ids(text("adopted_show"), one);
+    rows_.run_for_ids(query_text("adopted_show"), one);
     return std::nullopt;
   } catch (const StorageError& error) {
     if (!is_refusal(error)) throw;
@@ -92,11 +92,12 @@ std::optional<std::string> AdoptedStore::try_write_back(std::int64_t id) {
 void AdoptedStore::mark_refused_row_dead(std::int64_t id, const std::string& why) {
   const auto give_up = [&](std::string_view front) {
     const std::string reason = clip_reason(std::string(front) + why);
-    named("adopted_refuse").add_now().add(reason).add_id(id).run();
+    named_statement("adopted_refuse").add_now().add(reason).add_id(id).run();
   };
   give_up("the table refuses the new state of the row: ");
-  if (try_write_back(id) || first_integer(named("adopted_still_pending").add_id(id))) give_up(kRowRefusesUpdatesPrefix);
-  for (Event& event : rows_of(named("adopted_given_up").add_id(id), read_dead_event))
+  if (try_write_back(id) || first_integer(named_statement("adopted_still_pending").add_id(id)))
+    give_up(kRowRefusesUpdatesPrefix);
+  for (Event& event : rows_of(named_statement("adopted_given_up").add_id(id), read_dead_event))
     unreported_dead_events_.push_back(std::move(event));
 }
 

@@ -9,7 +9,7 @@
 // those about the key, among them {link}, which joins `t` and `d`, and {same}, the condition that the delivery row was
 // made for this very row and not for an earlier one with its key.
 //
-// A table may lack a status column, and mark delivered rows only by their published_time (is_published_time_status_).
+// A table may lack a status column, and mark delivered rows only by their published_time.
 
 #include <array>
 #include <set>
@@ -45,27 +45,27 @@ std::string AdoptedTable::insert_event_sql() const {
                                                "its repetition; insert rows in your own transaction");
   Values columns;
   Values values;
-  if (!is_published_time_status_) {
-    columns.push_back(dialect_->quoted(mapped("publish_status").name));
+  if (!uses_published_time_as_status_) {
+    columns.push_back(dialect_->quoted(mapped_column("publish_status").name));
     values.push_back(first_status_literal({&model_.status.pending}));
   }
   // The job queue's counters are set explicitly, because an ORM may have removed their defaults.
   for (const char* count : {"retry_count", "version", "deleted"})
     if (has_archive()) {
-      columns.push_back(dialect_->quoted(mapped(count).name));
-      values.push_back(dialect_->literal(mapped(count), "0", false));
+      columns.push_back(dialect_->quoted(mapped_column(count).name));
+      values.push_back(dialect_->literal(mapped_column(count), "0", false));
     }
   for (const auto& [one, unused] : fields_of(NewEvent{}, Timestamp{})) {
     if (!maps_field(one)) continue;
-    columns.push_back(dialect_->quoted(mapped(one).name));
-    values.push_back(is_time_field(one) ? times_->written(one, "?") : dialect_->placeholder(mapped(one)));
+    columns.push_back(dialect_->quoted(mapped_column(one).name));
+    values.push_back(is_time_field(one) ? times_->write_sql(one, "?") : dialect_->placeholder(mapped_column(one)));
   }
   if (!can_round_trip_events() || std::set(columns.begin(), columns.end()).size() != columns.size())
     throw StorageError(
         ErrorCode::invalid,
         name() + " does not keep each field of an event in a column of its own; insert its rows with your own program");
   return "INSERT INTO " + dialect_->quoted_table(facts_.name) + " (" + list_of(columns) + ") VALUES (" +
-         list_of(values) + ")" + dialect_->skip_duplicate_clause(mapped("event_no"));
+         list_of(values) + ")" + dialect_->skip_duplicate_clause(mapped_column("event_no"));
 }
 
 std::string AdoptedTable::aliased_column_sql(std::string_view name) const {
@@ -75,12 +75,12 @@ std::string AdoptedTable::aliased_column_sql(std::string_view name) const {
 
 // require_valid() has checked that the value is a number or has no quote in it.
 std::string AdoptedTable::status_literal(const std::string& value) const {
-  return dialect_->literal(mapped("publish_status"), value, model_.status.text);
+  return dialect_->literal(mapped_column("publish_status"), value, model_.status.text);
 }
 
 // Returns the condition that the row's status is in one of these lists, which must be members of model_.status.
 std::string AdoptedTable::status_in_condition(std::initializer_list<const Values*> lists) const {
-  if (is_published_time_status_) {
+  if (uses_published_time_as_status_) {
     const bool pending = is_among(lists, &model_.status.pending);
     const bool succeeded = is_among(lists, &model_.status.succeeded);
     return pending && succeeded ? "1 = 1"
@@ -117,7 +117,7 @@ std::string AdoptedTable::source_field_sql(std::string_view name) const {
   }
   const Column* theirs = source_column_of(name);
   if (theirs != nullptr && is_time_field(name))
-    return json_path_fields_.contains(name) ? json_time_sql(name) : times_->read(name);
+    return json_path_fields_.contains(name) ? json_time_sql(name) : times_->read_sql(name);
   const auto constant = model_.constants.find(std::string(name));
   if (is_integer_field(name)) {
     const std::string fallback = constant != model_.constants.end() ? constant->second
@@ -158,7 +158,7 @@ std::string AdoptedTable::effective_status_sql() const {
 
 // Returns SQL for a field as queries report it: the delivery state from `d` if that row exists, and the rest from `t`.
 std::string AdoptedTable::effective_field_sql(std::string_view name) const {
-  if (name == "id") return key_is_id_ ? in_row(first_key()) : "COALESCE(d.id, 0)";
+  if (name == "id") return key_is_id_ ? column_value_sql(first_key()) : "COALESCE(d.id, 0)";
   if (name == "event_no" && is_numbered_by_key_) return "COALESCE(d.event_no, " + source_field_sql(name) + ")";
   if (name == "publish_status") return effective_status_sql();
   // A search by aggregate should not parse the JSON of the whole backlog.
@@ -204,9 +204,9 @@ bool AdoptedTable::retries_at_once() const {
 }
 
 std::string AdoptedTable::registration_due_time_sql() const {
-  std::string due = dialect_->claimable_time(source_field_sql("next_retry_time"));
+  std::string due = dialect_->clamped_due_time_sql(source_field_sql("next_retry_time"));
   if (!retries_at_once()) return due;
-  return "CASE WHEN " + status_in_condition({&model_.status.retrying}) + " THEN " + now() +
+  return "CASE WHEN " + status_in_condition({&model_.status.retrying}) + " THEN " + now_sql() +
          (json_path_fields_.contains("next_retry_time") ? " ELSE " + due : "") + " END";
 }
 
@@ -219,16 +219,17 @@ std::string AdoptedTable::registration_value_sql(std::string_view name) const {
   // The id by which a broker drops repeated messages includes this time, so a row that is set back to pending and
   // registered again gets a new id. A mapped column keeps its own value, because relays of older releases write this
   // one back to the row, where it may mean "sent".
-  if (name == "published_time" && !maps_field(name)) return now();
+  if (name == "published_time" && !maps_field(name)) return now_sql();
   // The event's remark is read from `t` when it is needed, so this column is free to hold the fingerprint that {same}
   // compares. An invalid row gets none, since it must still count as the same row after it is corrected.
   if (name == "remark" && needs_row_fingerprint()) return render("CASE WHEN {flaw} IS NULL THEN {fingerprint} END");
   // The wait for a retry is measured from update_time. These rows are due at once, so their wait begins now.
   if (name == "update_time" && retries_at_once())
-    return "CASE WHEN " + status_in_condition({&model_.status.retrying}) + " THEN " + now() + " ELSE COALESCE(" +
-           source_field_sql(name) + ", " + now() + ") END";
+    return "CASE WHEN " + status_in_condition({&model_.status.retrying}) + " THEN " + now_sql() + " ELSE COALESCE(" +
+           source_field_sql(name) + ", " + now_sql() + ") END";
   if (name == "update_time" || name == "create_time")
-    return source_column_of(name) != nullptr ? "COALESCE(" + source_field_sql(name) + ", " + now() + ")" : now();
+    return source_column_of(name) != nullptr ? "COALESCE(" + source_field_sql(name) + ", " + now_sql() + ")"
+                                             : now_sql();
   std::string value = source_field_sql(name);
   if (name == "version") return value + " % 2147483647";  // A claim adds one, which must not overflow.
   if (name == "fail_reason") value = "COALESCE(" + sql_fragments_.at("flaw") + ", " + value + ")";
@@ -239,7 +240,7 @@ std::string AdoptedTable::registration_value_sql(std::string_view name) const {
 /// Returns SQL for the status that is written back to the row. If the table lacks a status, the nearest one is used.
 std::string AdoptedTable::written_back_status_sql() const {
   const StatusValues& status = model_.status;
-  if (is_published_time_status_)
+  if (uses_published_time_as_status_)
     return "CASE d.publish_status WHEN 2 THEN " + first_status_literal({&status.succeeded}) + " ELSE " +
            aliased_column_sql("publish_status") + " END";
   const std::string retrying = first_status_literal({&status.retrying, &status.pending});
@@ -256,10 +257,10 @@ std::string AdoptedTable::write_back_assignments_sql() const {
   const std::string alias = dialect_->traits().qualified_assignments ? "t." : "";
   Values all;
   if (maps_field("publish_status"))
-    all.push_back(alias + dialect_->quoted(mapped("publish_status").name) + " = " + written_back_status_sql());
+    all.push_back(alias + dialect_->quoted(mapped_column("publish_status").name) + " = " + written_back_status_sql());
   for (const std::string_view name : kWrittenBackColumns) {
     if (!maps_field(name)) continue;
-    const TableFacts::Column& theirs = mapped(name);
+    const TableFacts::Column& theirs = mapped_column(name);
     std::string value = "d." + std::string(name);
     // Where one status means both "try again" and "given up", the application's queries tell them by the count.
     if (name == "retry_count" && !model_.status.failed.empty() && model_.status.failed == model_.status.retrying)
@@ -269,7 +270,7 @@ std::string AdoptedTable::write_back_assignments_sql() const {
     // Only a success changes this time. A placeholder such as '-infinity' would not come back as it was read.
     const bool is_of_success = name == "published_time";
     if (is_of_success) value = kSuccessTimeSql;
-    if (is_time_field(name)) value = times_->written(name, value);
+    if (is_time_field(name)) value = times_->write_sql(name, value);
     if (theirs.max_chars != 0) value = dialect_->fit_text_to_column_sql(theirs, value);
     if (is_integer_field(name))
       value = dialect_->capped_count_sql(theirs, value);
@@ -279,7 +280,7 @@ std::string AdoptedTable::write_back_assignments_sql() const {
   }
   // A retry policy may have raised the limit, and the application's queries compare the count with it.
   if (const std::string limit = "max_retry_count"; maps_field(limit) && !default_attempts(model_).empty())
-    all.push_back(alias + dialect_->quoted(mapped(limit).name) + " = CASE WHEN d.max_retry_count > " +
+    all.push_back(alias + dialect_->quoted(mapped_column(limit).name) + " = CASE WHEN d.max_retry_count > " +
                   aliased_column_sql(limit) + " AND d.publish_status = 3 THEN d.max_retry_count ELSE " +
                   aliased_column_sql(limit) + " END");
   return list_of(all);
@@ -287,10 +288,10 @@ std::string AdoptedTable::write_back_assignments_sql() const {
 
 // Builds all fragments. {source} and {delivery} are the two tables, and {by_status} and {by_key} are index hints.
 // {visible} is the mapping's {filter} together with `deleted` = 0. {order} is the order of registration.
-// {finished_time} is when a finished row last changed, and {redated} is an assignment that corrects that time.
+// {finished_time_sql} is when a finished row last changed, and {redated} is an assignment that corrects that time.
 void AdoptedTable::build_sql_fragments() {
   const Dialect::Traits& traits = dialect_->traits();
-  const std::string kept = maps_field("deleted") ? dialect_->literal(mapped("deleted"), "0", false) : "";
+  const std::string kept = maps_field("deleted") ? dialect_->literal(mapped_column("deleted"), "0", false) : "";
   std::string visible = maps_field("deleted") ? aliased_column_sql("deleted") + " = " + kept : "";
   const std::string filter = "(" + dialect_->normalized_filter_sql(facts_, model_.filter) + ")";
   if (!model_.filter.empty()) visible += (visible.empty() ? "" : " AND ") + filter;
@@ -306,15 +307,15 @@ void AdoptedTable::build_sql_fragments() {
       dialect_->index_hint_clause(key_index_.empty() ? std::string(traits.primary_index) : key_index_);
   build_key_fragments();
   const bool by_key = model_.order.empty() || Values{model_.order} == key_;
-  sql_fragments_["order"] = (by_key ? "" : in_row(*column(model_.order)) + ", ") + sql_fragments_["keys"];
+  sql_fragments_["order"] = (by_key ? "" : column_value_sql(*column(model_.order)) + ", ") + sql_fragments_["keys"];
   build_status_fragments();
   sql_fragments_["assignments"] = write_back_assignments_sql();
-  sql_fragments_["finished_time"] = times_->finished_time().empty() ? "NULL" : times_->finished_time();
+  sql_fragments_["finished_time"] = times_->finished_time_sql().empty() ? "NULL" : times_->finished_time_sql();
   std::string& redated = sql_fragments_["redated"];
   for (const char* time : {"update_time", "published_time", "last_publish_time"})
     if (redated.empty() && maps_field(time))
       redated = dialect_->quoted(model_.columns.at(time)) + " = " +
-                times_->written(time, traits.numbered_parameters ? "?1" : "?");
+                times_->write_sql(time, traits.numbered_parameters ? "?1" : "?");
   build_registration_fragments();
 }
 
@@ -328,10 +329,10 @@ void AdoptedTable::build_sql_fragments() {
 // - {current}: the delivery row still describes the row. If it does not, the row counts as a new event.
 void AdoptedTable::build_status_fragments() {
   const StatusValues& status = model_.status;
-  sql_fragments_["status"] = is_published_time_status_ ? "0" : aliased_column_sql("publish_status");
+  sql_fragments_["status"] = uses_published_time_as_status_ ? "0" : aliased_column_sql("publish_status");
   // The test for NULL is left out for a NOT NULL column, where it would make SQLite read the whole table.
   sql_fragments_["or_unset"] =
-      !is_published_time_status_ && mapped("publish_status").nullable ? render(" OR {status} IS NULL") : "";
+      !uses_published_time_as_status_ && mapped_column("publish_status").nullable ? render(" OR {status} IS NULL") : "";
   sql_fragments_["pending"] = status_in_condition({&status.pending});
   sql_fragments_["open"] = status_in_condition({&status.pending, &status.retrying, &status.failed});
   sql_fragments_["live"] =
@@ -374,7 +375,7 @@ void AdoptedTable::build_registration_fragments() {
                             : registration_value_sql(name));
     // A lease counts from this time.
     if (name == "update_time" && !model_.status.in_progress.empty())
-      values.back() = render("CASE WHEN {left} THEN ") + now() + " ELSE " + values.back() + " END";
+      values.back() = render("CASE WHEN {left} THEN ") + now_sql() + " ELSE " + values.back() + " END";
   }
   sql_fragments_["registered_values"] = list_of(values);
   values.clear();
@@ -385,115 +386,21 @@ void AdoptedTable::build_registration_fragments() {
   sql_fragments_["refreshed"] = list_of(values);
 }
 
-std::string AdoptedTable::render(std::string_view text) const { return replaced(text, sql_fragments_); }
+std::string AdoptedTable::render(std::string_view text) const { return expand_placeholders(text, sql_fragments_); }
 
 std::string AdoptedTable::render_delivery(std::string_view text, const TableModel& model,
                                           const std::string& key_definition, const std::string& key_constraint) {
   const std::string stem = index_name_prefix(model);
   // Other placeholders, such as {exact}, are left for the dialect to fill in.
-  return replaced(text, {{"delivery", model.delivery_table},
-                         {"index", stem},
-                         {"done_index", stem + "_done"},
-                         {"key_definition", key_definition},
-                         {"key_constraint", key_constraint}});
+  return expand_placeholders(text, {{"delivery", model.delivery_table},
+                                    {"index", stem},
+                                    {"done_index", stem + "_done"},
+                                    {"key_definition", key_definition},
+                                    {"key_constraint", key_constraint}});
 }
 
 std::string AdoptedTable::render_delivery(std::string_view text) const {
   return render_delivery(text, model_, sql_fragments_.at("key_definition"), sql_fragments_.at("key_constraint"));
-}
-
-// Makes the outbox's claims and settlements run on the delivery table. A subquery reads from `t` what that table lacks:
-// the payload, the headers, a remark displaced by the fingerprint, and an event type that may have been truncated. The
-// payload is NULL if the row is gone, is no longer to be sent, or is another row with the same key.
-TableTexts AdoptedTable::delivery_table_texts() const {
-  // The statements on the delivery table give it no alias.
-  std::string same = sql_fragments_.at("same");
-  for (const std::string_view name : {"d.event_no", "d.remark", "d.fail_reason"})
-    same = replaced_everywhere(std::move(same), name, sql_fragments_.at("delivery") + std::string(name.substr(1)));
-  const auto looked_up = [&](const std::string& name) {
-    return render("(SELECT " + source_field_sql(name) + " FROM {source} AS t WHERE {lookup} AND " +
-                  dialect_->key_lookup_extra_condition("{open} AND {visible}") +
-                  (name == "event_payload" ? " AND " + same : "") + ")");
-  };
-  Values columns = split_comma_list(kEventColumns);
-  for (std::string& name : columns) {
-    if (name == "event_type" && may_be_too_long(name))
-      name = "COALESCE(CASE WHEN CHAR_LENGTH(event_type) = " + std::to_string(kMaxDeliveryTextChars) + " THEN " +
-             looked_up(name) + " END, event_type)";
-    else if (name == "event_payload" || name == "event_headers")
-      name = raw_value_sql(name).empty() ? source_field_sql(name) : looked_up(name);
-    else if (name == "remark" && needs_row_fingerprint())
-      name = source_column_of(name) != nullptr || contains(mapped_constant(name), "{") ? looked_up(name)
-                                                                                       : source_field_sql(name);
-  }
-  TableTexts texts;
-  texts.table = model_.delivery_table;
-  texts.columns = list_of(columns);
-  return texts;
-}
-
-// Makes the outbox's read-only queries run on a derived table that joins `t` and `d`, and has the outbox's column
-// names. A field whose index can serve a filter appears there twice: unconverted as NAME for the WHERE clause, and
-// converted as shown_NAME for the result.
-TableTexts AdoptedTable::view_texts(View view) const {
-  const bool unfinished = view == View::unfinished || view == View::listed_unfinished;
-  const bool listed = view == View::listed || view == View::listed_unfinished;
-  const bool registered_only = !key_is_id_ && listed;
-  const auto is_searched = [&](const std::string& name) {
-    return maps_field(name) && dialect_->is_searchable(name, mapped(name));
-  };
-  Values columns;
-  Values shown;
-  for (const std::string& name : split_comma_list(kEventColumns)) {
-    const bool moving = name != "event_payload" && name != "event_headers";
-    if (is_searched(name)) columns.push_back(aliased_column_sql(name) + " AS " + name);
-    shown.push_back(is_searched(name) ? "shown_" + name : name);
-    const bool is_registered_id = registered_only && name == "id";  // Plain d.id can use its index.
-    columns.push_back((is_registered_id ? "d.id"
-                       : moving         ? effective_field_sql(name)
-                                        : source_field_sql(name)) +
-                      " AS " + shown.back());
-  }
-  // The archive is searched without the filter, because an archived event's number stays taken in any case.
-  const std::string rows =
-      view == View::archived ? dialect_->quoted_table(model_.table + "_archive") + " AS t " : "{source} AS t ";
-  const auto is_asked = [&](const Column& theirs) { return in_row(theirs) + dialect_->equals_parameter(&theirs); };
-  std::string which = view == View::archived ? is_asked(mapped("event_no")) : "{visible}";
-  if (view == View::one)
-    which += " AND " + (maps_field("event_no") ? is_asked(mapped("event_no"))
-                                               : source_field_sql("event_no") + dialect_->equals_parameter(nullptr));
-  if (view == View::by_row_key)
-    which +=
-        " AND " +
-        (user_visible_key_.size() == 1 ? is_asked(*column(user_visible_key_.front()))
-                                       : key_text_sql() + dialect_->equals_parameter(nullptr)) +
-        (source_column_of("event_no") != nullptr ? " AND " + in_row(*source_column_of("event_no")) + " IS NULL" : "");
-  if (unfinished) which += " AND {live}";
-  if (listed) which += " AND {has_key}";
-  TableTexts texts;
-  texts.columns = list_of(shown);
-  texts.table = "(SELECT " + list_of(columns) +
-                render(" FROM " + rows + (registered_only ? "" : "LEFT ") +
-                       "JOIN {delivery} AS d ON {link} AND {current}{generations} WHERE " + which) +
-                ") AS event";
-  texts.has_indexes = false;
-  return texts;
-}
-
-TableTexts AdoptedTable::upkeep_texts(const std::string& scope) const {
-  TableTexts texts;
-  texts.table = facts_.name;
-  texts.scope = scope;
-  texts.columns.clear();
-  for (const std::string& name : split_comma_list(kEventColumns))
-    if (maps_field(name)) texts.columns += (texts.columns.empty() ? "" : ", ") + name;
-  texts.names.assign(kJobSideTableNames.begin(), kJobSideTableNames.end());
-  for (const auto& [ours, theirs] : model_.columns)
-    if (ours != theirs) texts.names.emplace_back(ours, theirs);
-  // Where all tables' indexes share one name space, this table's have other names than the texts say.
-  texts.has_indexes = dialect_->traits().index_names_per_table;
-  if (!texts.has_indexes) texts.names.emplace_back("idx_create_time", "idx_message_create_time");
-  return texts;
 }
 
 }  // namespace waybill::backends

@@ -47,7 +47,7 @@ std::string describe_invalid_rows(const Statement& row) {
 }  // namespace
 
 AdoptedStore::AdoptedStore(const Driver& driver, InitializedTable served, OpenOptions setting)
-    : Table({.name = served.scope,
+    : Table({.name = served.metadata_scope,
              .archive = served.table.has_archive(),
              .bounded = setting.has_size_limits && served.table.has_archive(),  // other tables are the user's
              .has_external_writers = false,
@@ -61,11 +61,11 @@ AdoptedStore::AdoptedStore(const Driver& driver, InitializedTable served, OpenOp
       full_scan_pacer_(kFullScanPacing, stopwatch_of(setting.clock)),
       replaced_row_check_pacer_(kReplacedRowCheckPacing, stopwatch_of(setting.clock)),
       rows_(driver, table_.delivery_table_texts()),
-      upkeep_(driver, table_.upkeep_texts(served.scope)) {
+      upkeep_(driver, table_.upkeep_texts(served.metadata_scope)) {
   if (!setting.writable) return;
   // The UPDATE is prepared here, so that a column that can't be written is reported when the store is opened.
-  (void)rows_.get_list(text("adopted_show"), 1);
-  if (!driver.text("adopted_try_show").empty()) named("adopted_try_show").run();
+  (void)rows_.get_list(query_text("adopted_show"), 1);
+  if (!driver.text("adopted_try_show").empty()) named_statement("adopted_try_show").run();
   if (setting.has_size_limits && !traits().bounded && log_)
     log_(LogLevel::warning,
          "max_events and max_bytes do not hold for " + table_.name() + ", which your own programs fill");
@@ -78,7 +78,7 @@ Statements& AdoptedStore::view(View which) {
 
 std::optional<Table::ApplicationTable> AdoptedStore::existing() const {
   if (table_.has_archive()) return std::nullopt;
-  if (copies_) return ApplicationTable{copies_->original().name, copies_->key().front(), true};
+  if (copies_) return ApplicationTable{copies_->original_facts().name, copies_->key().front(), true};
   const char* status = table_.maps_field("publish_status") ? "publish_status" : "published_time";
   return ApplicationTable{table_.facts().name, table_.model().columns.at(status), false};
 }
@@ -88,7 +88,7 @@ Statements& AdoptedStore::require(Use use) {
   return upkeep_;
 }
 
-std::string_view AdoptedStore::text(std::string_view name) {
+std::string_view AdoptedStore::query_text(std::string_view name) {
   std::string& kept = rendered_sql_by_name_[name];
   if (kept.empty()) kept = table_.render(rows_.text(name));
   return kept;
@@ -105,25 +105,25 @@ Statement& AdoptedStore::finished_rows_query(std::string_view name, const KeyBou
   // old event's fan-out record for a sign that they have seen the new one.
   if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
-  return bind_key_range_query(*this, {rows_, text(name), table_.render(free), table_.range_key_columns()}, range,
+  return bind_key_range_query(*this, {rows_, query_text(name), table_.render(free), table_.range_key_columns()}, range,
                               before, limit);
 }
 
 Statement* AdoptedStore::finish_times_query(const KeyBounds& range, std::size_t limit) {
   if (traits().archive) return nullptr;
   table_.require_finished_time();
-  return &bind_key_range_query(*this, {rows_, text("adopted_finish_times"), {}, table_.range_key_columns()}, range, {},
-                               limit);
+  return &bind_key_range_query(*this, {rows_, query_text("adopted_finish_times"), {}, table_.range_key_columns()},
+                               range, {}, limit);
 }
 
 std::optional<std::vector<std::int64_t>> AdoptedStore::ids_without_fan_out_record() {
   if (!table_.key_is_id()) return std::nullopt;
-  return integers(named("adopted_unmarked").add(traits().name, kMaxIdsWithoutFanOutRecord));
+  return integers(named_statement("adopted_unmarked").add(traits().name, kMaxIdsWithoutFanOutRecord));
 }
 
-std::optional<Timestamp> AdoptedStore::latest_change() {
+std::optional<Timestamp> AdoptedStore::latest_change_time() {
   constexpr std::chrono::hours kFarthestZone{14};  // its writers may use their local time
-  const std::optional<Timestamp> time = first_time(named("adopted_latest_change"));
+  const std::optional<Timestamp> time = first_time(named_statement("adopted_latest_change"));
   return time && *time > Timestamp{} ? std::optional(*time - kFarthestZone) : std::nullopt;
 }
 
@@ -151,11 +151,11 @@ std::size_t AdoptedStore::remove_finished(const KeyBounds& range, Timestamp befo
   std::vector<std::string> firsts;
   for (const std::vector<KeyValue>& key : keys) firsts.push_back(key.front().text);
   if (rows_.driver().list_places && table_.key().size() == 1) {
-    rows_.remove(text("adopted_delete"), firsts);
+    rows_.remove(query_text("adopted_delete"), firsts);
     return keys.size();
   }
   for (const std::vector<KeyValue>& key : keys) {
-    Statement& row = named("adopted_delete_row");
+    Statement& row = named_statement("adopted_delete_row");
     for (const KeyValue& value : key) {
       if (value.type == Statement::Type::integer)
         row.add(std::stoll(value.text));
@@ -167,21 +167,21 @@ std::size_t AdoptedStore::remove_finished(const KeyBounds& range, Timestamp befo
   return keys.size();
 }
 
-std::size_t AdoptedStore::redate(const WrongTimes& wrong, Timestamp time, std::size_t most) {
+std::size_t AdoptedStore::correct_finish_times(const WrongTimes& wrong, Timestamp time, std::size_t most) {
   if (table_.render("{redated}").empty()) return 0;
   // The column may keep less than microseconds, and a row must not fall among the wrong ones again.
   const Timestamp until = std::min<Timestamp>(wrong.until, time - std::chrono::seconds{1});
-  return named("adopted_redate").add(time, wrong.from, until, most).run();
+  return named_statement("adopted_redate").add(time, wrong.from, until, most).run();
 }
 
 // Only waybill writes the status of a copy.
-std::optional<std::string> AdoptedStore::unknown_status() {
-  return copies_ ? std::nullopt : first_text(named("adopted_unknown_status"));
+std::optional<std::string> AdoptedStore::find_unknown_status() {
+  return copies_ ? std::nullopt : first_text(named_statement("adopted_unknown_status"));
 }
 
 std::vector<Finding> AdoptedStore::table_findings() {
   if (table_.facts().partial_indexes.empty()) return table_.findings({});
-  return table_.findings(list_of(texts_of(named("adopted_search_plan"))));
+  return table_.findings(list_of(texts_of(named_statement("adopted_search_plan"))));
 }
 
 std::vector<std::string> AdoptedStore::mapping_warnings() {
@@ -189,8 +189,9 @@ std::vector<std::string> AdoptedStore::mapping_warnings() {
   const TableModel& model = table_.model();
   // The query finds a row that satisfies two conditions. Only one is needed here.
   const auto has_row = [&](const char* condition) {
-    const Names names{{"filter", condition}, {"other_filter", "1 = 1"}};
-    return first_integer(*rows_.prepare(table_.render(replaced(rows_.text("adopted_row_of_both"), names)))).has_value();
+    const PlaceholderValues names{{"filter", condition}, {"other_filter", "1 = 1"}};
+    return first_integer(*rows_.prepare(table_.render(expand_placeholders(rows_.text("adopted_row_of_both"), names))))
+        .has_value();
   };
   if (!model.filter.empty() && !has_row("{filter}") && has_row("{live}"))
     warnings.push_back(table_.name() + " has unfinished rows, but no row satisfies the filter " + model.filter +
@@ -208,7 +209,7 @@ std::vector<std::string> AdoptedStore::mapping_warnings() {
 }
 
 void AdoptedStore::check_at_start(const LogSink& log) {
-  if (const auto status = unknown_status()) table_.refuse_status(*status);
+  if (const auto status = find_unknown_status()) table_.refuse_status(*status);
   if (!log) return;
   for (const Finding& finding : table_findings())
     if (finding.level == Finding::Level::warning)
@@ -222,10 +223,10 @@ std::vector<Finding> AdoptedStore::findings() {
   std::vector<Finding> findings = table_findings();
   for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
   // writer_findings() checks the newest rows for missing copies. Only if it finds none is the whole table checked.
-  if (copies_ && copies_->finding(kRowsValidatedAtStart).level == Finding::Level::ok)
-    findings.push_back(copies_->finding(std::numeric_limits<std::int64_t>::max()));
+  if (copies_ && copies_->health_finding(kRowsValidatedAtStart).level == Finding::Level::ok)
+    findings.push_back(copies_->health_finding(std::numeric_limits<std::int64_t>::max()));
   findings.push_back(checked("rows", [&]() -> Finding {
-    if (const auto status = unknown_status())
+    if (const auto status = find_unknown_status())
       return {Finding::Level::warning, "rows",
               table_.name() + " has rows with status '" + *status + "': no relay will start",
               "mend them, or say in [table.status] what it means"};
@@ -236,13 +237,14 @@ std::vector<Finding> AdoptedStore::findings() {
 
 std::vector<Finding> AdoptedStore::writer_findings() {
   std::vector<Finding> findings = filter_findings_;
-  if (copies_) findings.push_back(copies_->finding(kRowsValidatedAtStart));
+  if (copies_) findings.push_back(copies_->health_finding(kRowsValidatedAtStart));
   std::erase_if(findings, [](const Finding& one) { return one.level == Finding::Level::ok; });
   return findings;
 }
 
 Finding AdoptedStore::undeliverable_rows_finding(std::int64_t among) {
-  const std::string told = list_of(rows_of(named("adopted_bad_rows").add(among), describe_invalid_rows), "; ");
+  const std::string told =
+      list_of(rows_of(named_statement("adopted_bad_rows").add(among), describe_invalid_rows), "; ");
   if (told.empty()) return {Finding::Level::ok, "rows", "each unfinished row can be an event", {}};
   return {Finding::Level::warning, "rows", table_.name() + " has rows that can't be delivered: " + told,
           "mend them; then `waybill retry --status dead` gives all dead events a fresh start"};
@@ -261,7 +263,7 @@ std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
     // The archive is checked after the INSERT, because until that succeeds an event with this number could still move
     // there. If the archive has the number, the new row is a duplicate, and is deleted again.
     if (std::optional<Event> archived; inserted && stored && (archived = find_archived(event.event_no))) {
-      named("adopted_delete_row").add_id(stored->id).run();
+      named_statement("adopted_delete_row").add_id(stored->id).run();
       stored = std::move(archived);
       inserted = false;
     }
@@ -292,7 +294,7 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
   return event;
 }
 
-ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
+ClaimResult AdoptedStore::claim(const ClaimRequest& request, const ClaimScan& scan) {
   constexpr std::chrono::milliseconds kAfterLockOut{20};
   constexpr std::size_t kMaxSkippedRowsPerClaim = 256;
   // The caller asks for a full scan by changing the number in `full_scan`.
@@ -324,7 +326,7 @@ ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
 // Returns the ids of up to `limit` events that an operator's command is to change. `ask` lists the events of a filter.
 std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit,
                                                   const ListEvents& ask) {
-  (void)discover(true);
+  (void)discover_new_rows(true);
   // A filter on the number misses a row in which that is NULL or bytes, and only find() knows such a row. The list is
   // then narrowed to the event's aggregate and searched for its id, so that the filter's other conditions still apply.
   std::optional<Event> numbered;
@@ -343,7 +345,7 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
     if (more) page.after_id = events.back().id;
     if (numbered) std::erase_if(events, [&](const Event& event) { return event.id != numbered->id; });
     if (command == Command::requeue) {
-      rows_.run_for_ids(text("adopted_refresh"), ids_of(events));
+      rows_.run_for_ids(query_text("adopted_refresh"), ids_of(events));
       for (const Event& unfit : mark_invalid_rows_dead())
         std::erase_if(events, [&](const Event& event) { return event.id == unfit.id; });
     }

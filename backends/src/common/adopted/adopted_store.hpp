@@ -15,7 +15,7 @@ namespace waybill::backends {
 /// An adopted table with what `init` has set up for it.
 struct InitializedTable {
   AdoptedTable table;
-  std::string scope;                  ///< FilterStateLocation::scope
+  std::string metadata_scope;         ///< FilterStateLocation::metadata_scope
   std::vector<Finding> findings;      ///< About the filter, and the key in the delivery table.
   std::unique_ptr<RowCopies> copies;  ///< If it is there, `table` is the table of copies.
 };
@@ -37,8 +37,8 @@ struct InitializedTable {
 /// Every claim searches for rows above the highest known key. That misses a late commit with a lower key, and an old
 /// row that was set to pending again, so from time to time a full scan reads all unfinished rows. Its cost grows with
 /// the backlog, so the next one waits ten times as long as it took. With ordered delivery, any new row causes a full
-/// scan, because a late commit may have to go first. After note_commit(), claims report when the next full scan is due,
-/// so that a relay does not sleep beyond it.
+/// scan, because a late commit may have to go first. After on_external_commit(), claims report when the next full scan
+/// is due, so that a relay does not sleep beyond it.
 class AdoptedStore : public Table {
  public:
   struct OpenOptions {
@@ -59,7 +59,7 @@ class AdoptedStore : public Table {
   std::vector<AppendResult> append(Batch& batch) override;
   std::optional<Event> find(std::string_view event_no) final;
   /// Registers new rows first, and leaves out the events whose rows were deleted or finished by the application.
-  ClaimResult claim(const ClaimRequest& request, const Scan& scan) final;
+  ClaimResult claim(const ClaimRequest& request, const ClaimScan& scan) final;
   /// Also finds rows that are not registered yet. For a requeue, the events are read again from their rows, which may
   /// have been corrected. Those that are still invalid stay dead and are left out.
   std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit,
@@ -76,33 +76,33 @@ class AdoptedStore : public Table {
   /// Skips fenced settlements, whose rows may have been changed by hand since.
   void write_back_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
   /// Forgets what was registered since the last commit, because the transaction was rolled back.
-  void rolled_back() noexcept final {
+  void on_rollback() noexcept final {
     is_backlog_registered_ = was_last_claim_full_ = false;
     unreported_dead_events_.clear();
     registration_chunk_rows_ = (registration_chunk_rows_ + 3) / 4;  // the disk may have had no room for so many
   }
-  void note_commit() noexcept final { may_have_missed_rows_ = true; }
+  void on_external_commit() noexcept final { may_have_missed_rows_ = true; }
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
   /// Keeps the parts of the table itself, its delivery table, its archive and daily counts, and the subscriptions.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
-  bool discover(bool waits) final;
+  bool discover_new_rows(bool waits) final;
   std::optional<std::vector<std::int64_t>> ids_without_fan_out_record() final;
   std::size_t remove_finished(const KeyBounds& range, Timestamp before, std::size_t limit) override;
-  std::optional<Timestamp> latest_change() final;
+  std::optional<Timestamp> latest_change_time() final;
   std::size_t count_finished(const KeyBounds& range, Timestamp before, std::size_t most) final;
   std::size_t range_key_column_count() const final { return table_.range_key_columns().size(); }
   Statement* finish_times_query(const KeyBounds& range, std::size_t limit) final;
-  std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
+  std::size_t correct_finish_times(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
 
  protected:
   [[nodiscard]] const AdoptedTable& table() const noexcept { return table_; }
   /// Returns the dialect's query of that name with this table's fragments filled in. `name` must be a constant.
-  [[nodiscard]] std::string_view text(std::string_view name);
-  [[nodiscard]] Statement& named(std::string_view name) { return rows_.get(text(name)); }
+  [[nodiscard]] std::string_view query_text(std::string_view name);
+  [[nodiscard]] Statement& named_statement(std::string_view name) { return rows_.get(query_text(name)); }
   /// Binds a query for the finished rows within `range`, leaving out those that a subscription still needs.
   [[nodiscard]] Statement& finished_rows_query(std::string_view name, const KeyBounds& range, Timestamp before,
                                                std::size_t limit);
-  [[nodiscard]] std::int64_t newest_key() { return rows_.integer(text("adopted_newest_key")); }
+  [[nodiscard]] std::int64_t newest_key() { return rows_.integer(query_text("adopted_newest_key")); }
 
  private:
   [[nodiscard]] virtual Timestamp now() = 0;
@@ -122,7 +122,7 @@ class AdoptedStore : public Table {
   /// Warns of a mapping under which rows may stay unsent, or be sent in another form than their writer means.
   [[nodiscard]] std::vector<std::string> mapping_warnings();
   /// Returns the status of some row that the mapping does not know, or nullopt if there is no such row.
-  [[nodiscard]] std::optional<std::string> unknown_status();
+  [[nodiscard]] std::optional<std::string> find_unknown_status();
   void delete_delivery_rows(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
   /// Reports the invalid rows within the first `among` unfinished ones.
   [[nodiscard]] Finding undeliverable_rows_finding(std::int64_t among);

@@ -45,14 +45,14 @@ TableModel with_actual_column_names(const TableFacts& facts, TableModel model) {
   return model;
 }
 
-AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const ColumnTimes> times,
+AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const TimeColumnSql> times,
                            const Dialect& dialect, std::vector<std::string> original_key)
     : model_(with_actual_column_names(facts, std::move(model))),
       facts_(std::move(facts)),
       times_(std::move(times)),
       dialect_(&dialect),
       user_visible_key_(std::move(original_key)),
-      is_published_time_status_(model_.status.pending.empty()) {
+      uses_published_time_as_status_(model_.status.pending.empty()) {
   resolve_json_path_fields();
   find_key();
   check_status();
@@ -61,11 +61,11 @@ AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<c
 }
 
 void AdoptedTable::check_status() const {
-  if (is_published_time_status_ && !mapped("published_time").nullable)
-    refuse_table(model_, "its column '" + mapped("published_time").name +
+  if (uses_published_time_as_status_ && !mapped_column("published_time").nullable)
+    refuse_table(model_, "its column '" + mapped_column("published_time").name +
                              "' can't be NULL, so it does not say which rows are pending; map a publish_status");
   if (!maps_field("publish_status")) return;
-  const TableFacts::Column& status = mapped("publish_status");
+  const TableFacts::Column& status = mapped_column("publish_status");
   const bool is_enum = status.type.starts_with("enum");
   const bool number = !is_enum && (contains(status.type, "int") || contains(status.type, "bit"));
   // The mapping's values must be numbers if the column is numeric, and texts if it is not. A boolean may be written
@@ -84,7 +84,7 @@ void AdoptedTable::check_status() const {
 // An index that begins with the status finds new rows without reading the delivered ones. It also returns them in order
 // if the ordering column comes next, or if that is the primary key, with which every index implicitly ends.
 void AdoptedTable::find_indexes() {
-  const std::string& status = mapped(status_field_name()).name;
+  const std::string& status = mapped_column(status_field_name()).name;
   const std::string& order = model_.order.empty() ? key_.front() : model_.order;
   const bool key_ends_indexes = facts_.primary_key == key_;
   for (const TableFacts::Index& index : facts_.indexes) {
@@ -182,7 +182,7 @@ void AdoptedTable::refuse_status(std::string_view value) const {
 }
 
 void AdoptedTable::require_finished_time() const {
-  if (times_->finished_time().empty())
+  if (times_->finished_time_sql().empty())
     throw StorageError(ErrorCode::invalid, name() +
                                                " has no column that says when a row was finished; map update_time or "
                                                "published_time, or remove old rows yourself");
@@ -203,7 +203,7 @@ void AdoptedTable::require(Table::Use use) const {
 
 std::vector<Finding> AdoptedTable::findings(std::string_view plan) const {
   using Level = Finding::Level;
-  const std::string status = mapped(status_field_name()).name;
+  const std::string status = mapped_column(status_field_name()).name;
   const std::string order = model_.order.empty() ? key_.front() : model_.order;
   const std::string index =
       dialect_->traits().index_names_per_table ? "idx_waybill" : to_unquoted_identifier("idx_waybill_" + model_.table);

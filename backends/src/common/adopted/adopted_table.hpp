@@ -35,7 +35,7 @@ class AdoptedTable {
  public:
   /// Throws StorageError `schema`, with what is wrong and what to do. Where `facts` are those of a table of copies,
   /// `original_key` names its columns that hold the key of the user's table.
-  AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const ColumnTimes> times, const Dialect& dialect,
+  AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const TimeColumnSql> times, const Dialect& dialect,
                std::vector<std::string> original_key = {});
 
   [[nodiscard]] const TableModel& model() const noexcept { return model_; }
@@ -51,7 +51,7 @@ class AdoptedTable {
   /// Returns the key's columns as SQL, in the order of their index, or none if a range of them can't be searched.
   [[nodiscard]] const std::vector<std::string>& range_key_columns() const noexcept { return range_key_columns_; }
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
-  [[nodiscard]] const ColumnTimes& times() const noexcept { return *times_; }
+  [[nodiscard]] const TimeColumnSql& times() const noexcept { return *times_; }
   /// Returns whether the key is the id and may be negative.
   [[nodiscard]] bool has_signed_ids() const;
   /// Returns whether a claim updates the application's row too, because that has a status or columns for it.
@@ -123,10 +123,10 @@ class AdoptedTable {
   [[nodiscard]] std::string status_in_condition(std::initializer_list<const std::vector<std::string>*> values) const;
   /// Returns the first value of the first list that is not empty.
   [[nodiscard]] std::string first_status_literal(std::initializer_list<const std::vector<std::string>*> values) const;
-  [[nodiscard]] std::string now() const { return std::string(dialect_->traits().now); }
+  [[nodiscard]] std::string now_sql() const { return std::string(dialect_->traits().now_sql); }
 
   [[nodiscard]] std::string_view status_field_name() const {
-    return is_published_time_status_ ? "published_time" : "publish_status";
+    return uses_published_time_as_status_ ? "published_time" : "publish_status";
   }
   [[nodiscard]] std::string constant_template_sql(std::string_view value) const;
 
@@ -143,7 +143,7 @@ class AdoptedTable {
   [[nodiscard]] std::string generation_suffix_sql() const;
   [[nodiscard]] bool has_separate_event_no_column() const;
   [[nodiscard]] bool needs_row_fingerprint() const;
-  [[nodiscard]] std::pair<std::string, std::string> fingerprint() const;
+  [[nodiscard]] std::pair<std::string, std::string> fingerprint_sql_and_prefix() const;
   [[nodiscard]] std::string same_row_condition() const;
 
   // Where a field comes from: adopted_fields.cpp.
@@ -163,8 +163,8 @@ class AdoptedTable {
   [[nodiscard]] bool can_round_trip_events() const;
 
   // Converting values, and detecting invalid ones: adopted_values.cpp.
-  [[nodiscard]] const Column& mapped(std::string_view name) const;
-  [[nodiscard]] std::string in_row(const Column& theirs) const { return dialect_->in_row(theirs); }
+  [[nodiscard]] const Column& mapped_column(std::string_view name) const;
+  [[nodiscard]] std::string column_value_sql(const Column& theirs) const { return dialect_->column_value_sql(theirs); }
   [[nodiscard]] std::string invalid_text_cases_sql(std::string_view name) const;
   [[nodiscard]] bool may_be_too_long(std::string_view name) const;
   [[nodiscard]] std::string as_int(const Column& theirs, const std::string& otherwise) const;
@@ -189,7 +189,7 @@ class AdoptedTable {
 
   TableModel model_;
   TableFacts facts_;
-  std::shared_ptr<const ColumnTimes> times_;
+  std::shared_ptr<const TimeColumnSql> times_;
   const Dialect* dialect_;
   /// A pseudo-column for each field that lies within JSON, except for the payload and the headers.
   std::map<std::string, Column, std::less<>> json_path_fields_;
@@ -198,11 +198,11 @@ class AdoptedTable {
   std::vector<std::string> user_visible_key_;  ///< It is key_, or for copies the key of the original table.
   bool key_is_id_{false};
   bool is_numbered_by_key_{false};
-  bool is_published_time_status_{false};  ///< A row is pending while its published_time is NULL.
-  std::string key_index_;                 ///< It is empty if the key is SQLite's rowid.
-  std::string status_index_;              ///< An index that begins with the status, or empty.
-  bool is_status_index_ordered_{false};   ///< That index also returns the rows in their order.
-  Names sql_fragments_;
+  bool uses_published_time_as_status_{false};  ///< A row is pending while its published_time is NULL.
+  std::string key_index_;                      ///< It is empty if the key is SQLite's rowid.
+  std::string status_index_;                   ///< An index that begins with the status, or empty.
+  bool is_status_index_ordered_{false};        ///< That index also returns the rows in their order.
+  PlaceholderValues sql_fragments_;
 };
 
 }  // namespace waybill::backends

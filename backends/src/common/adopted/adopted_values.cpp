@@ -37,9 +37,9 @@ std::string first_problem_sql(const std::string& branches) {
 
 }  // namespace
 
-// Returns the queries that may find an event number, each as a view and its parameter. View::one compares the number
-// that the row itself gives. View::by_row_key finds a row whose number `TABLE:KEY` was made of its key. A binary column
-// is searched for the text's own bytes, and also for those that it spells as a UUID or in hexadecimal.
+// Returns the queries that may find an event number, each as a view and its parameter. View::by_event_no compares the
+// number that the row itself gives. View::by_row_key finds a row whose number `TABLE:KEY` was made of its key. A binary
+// column is searched for the text's own bytes, and also for those that it spells as a UUID or in hexadecimal.
 std::vector<std::pair<View, std::string>> AdoptedTable::lookups_for_event_no(std::string_view event_no) const {
   std::vector<std::pair<View, std::string>> places;
   const auto add = [&](View view, const Column& theirs, std::string_view text) {
@@ -48,9 +48,9 @@ std::vector<std::pair<View, std::string>> AdoptedTable::lookups_for_event_no(std
     if (const auto bytes = decode_uuid_or_hex(text)) places.emplace_back(view, dialect_->bytes_parameter(*bytes));
   };
   if (maps_field("event_no"))
-    add(View::one, mapped("event_no"), event_no);
+    add(View::by_event_no, mapped_column("event_no"), event_no);
   else if (json_path_fields_.contains("event_no") || !mapped_constant("event_no").empty())
-    places.emplace_back(View::one, event_no);
+    places.emplace_back(View::by_event_no, event_no);
   const std::string front = model_.table + ":";
   if (!event_no.starts_with(front)) return places;
   std::string_view key = event_no.substr(front.size());
@@ -64,13 +64,13 @@ std::vector<std::pair<View, std::string>> AdoptedTable::lookups_for_event_no(std
   return places;
 }
 
-const TableFacts::Column& AdoptedTable::mapped(std::string_view name) const {
+const TableFacts::Column& AdoptedTable::mapped_column(std::string_view name) const {
   return *column(model_.columns.at(std::string(name)));
 }
 
 std::string AdoptedTable::as_int(const Column& theirs, const std::string& otherwise) const {
   const std::string fits = dialect_->is_int32_condition(theirs);
-  if (fits.empty()) return "COALESCE(" + in_row(theirs) + ", " + otherwise + ")";
+  if (fits.empty()) return "COALESCE(" + column_value_sql(theirs) + ", " + otherwise + ")";
   return "CASE WHEN " + fits + " THEN " + dialect_->as_int(theirs) + " ELSE " + otherwise + " END";
 }
 
@@ -106,7 +106,7 @@ std::string AdoptedTable::invalid_text_cases_sql(std::string_view name) const {
   const bool is_mapped = source_column_of(name) != nullptr;
   if (!is_mapped && name != "event_no") return {};
   const Column& theirs = is_mapped ? *source_column_of(name) : first_key();
-  const std::string value = in_row(theirs);
+  const std::string value = column_value_sql(theirs);
   const auto path = model_.paths.find(std::string(name));
   std::string branches;
   if (theirs.nullable && is_required_field(name) && name != "aggregate_id")  // The key replaces a NULL there.
@@ -134,9 +134,9 @@ std::string AdoptedTable::invalid_reason_sql() const {
     branches += invalid_text_cases_sql(name);
   // With a path, the column may be that of a binary payload, which has no headers.
   if (constexpr std::string_view name = "event_headers";
-      maps_field(name) && !model_.paths.contains(std::string(name)) && dialect_->may_hold_bytes(mapped(name)))
-    branches += problem_case_sql("NOT " + dialect_->valid_utf8_condition(mapped(name)), mapped(name), name,
-                                 "holds bytes that are not UTF-8");
+      maps_field(name) && !model_.paths.contains(std::string(name)) && dialect_->may_hold_bytes(mapped_column(name)))
+    branches += problem_case_sql("NOT " + dialect_->valid_utf8_condition(mapped_column(name)), mapped_column(name),
+                                 name, "holds bytes that are not UTF-8");
   if (const Column* theirs = source_column_of("event_version");
       theirs != nullptr && !dialect_->is_int32_condition(*theirs).empty())
     branches += problem_case_sql("NOT " + dialect_->is_int32_condition(*theirs), *theirs, "event_version",
@@ -144,9 +144,10 @@ std::string AdoptedTable::invalid_reason_sql() const {
   // An event must not go out before it is due, so an unreadable due time makes it invalid.
   constexpr std::string_view kDue = "next_retry_time";
   if (const Column* theirs = source_column_of(kDue)) {
-    const std::string text = in_row(*theirs);
-    const std::string is_unreadable =
-        maps_field(kDue) ? times_->is_unreadable(kDue) : text + " <> '' AND " + times_->read_text(text) + " IS NULL";
+    const std::string text = column_value_sql(*theirs);
+    const std::string is_unreadable = maps_field(kDue)
+                                          ? times_->unreadable_condition(kDue)
+                                          : text + " <> '' AND " + times_->parse_text_sql(text) + " IS NULL";
     if (!is_unreadable.empty())
       branches += problem_case_sql(is_unreadable, *theirs, kDue, "holds no time that waybill can read");
   }
@@ -158,8 +159,8 @@ std::string AdoptedTable::undiscoverable_reason_sql() const {
   std::string branches = problem_case_sql("NOT (" + valid_key_condition() + ")", first_key(), "the key",
                                           key_is_id_ ? "is not a whole number" : "is NULL");
   for (const std::string_view name : {"publish_status", "deleted"})
-    if (maps_field(name) && !(is_published_time_status_ && name == "publish_status"))
-      branches += problem_case_sql(aliased_column_sql(name) + " IS NULL", mapped(name), name, "is NULL");
+    if (maps_field(name) && !(uses_published_time_as_status_ && name == "publish_status"))
+      branches += problem_case_sql(aliased_column_sql(name) + " IS NULL", mapped_column(name), name, "is NULL");
   return first_problem_sql(branches);
 }
 

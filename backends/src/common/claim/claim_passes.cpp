@@ -22,7 +22,7 @@
 namespace waybill::backends {
 
 void ClaimPasses::start_over() noexcept {
-  retries_ = scheduled_ = DueTimeScanState{};
+  retry_scan_ = scheduled_scan_ = DueTimeScanState{};
   cursor_.start_over();
 }
 
@@ -48,7 +48,7 @@ void ClaimPasses::reset_cursors_if_changed(const ClaimRequest& request) {
     for (const auto& [endpoint, most] : rule.endpoints->most) open += most != 0 ? 1 : 0;
   }
   // An endpoint that has recovered, or that may be probed again, can take events that earlier claims have skipped.
-  if (std::exchange(seen_recovery_count_, recoveries) != recoveries || scans_all) cursor_.sweep_again();
+  if (std::exchange(seen_recovery_count_, recoveries) != recoveries || scans_all) cursor_.request_sweep();
   if (std::exchange(open_endpoint_count_, open) < open) note_change();
 }
 
@@ -56,7 +56,7 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   request_ = &request;
   now_ = now;
   result_ = ClaimResult{};
-  rows_to_skip_->written.clear();
+  rows_to_skip_->last_claim_written_ids.clear();
   if (scope_of(request) == ClaimRestriction::Scope::listed) {
     budget_ = ClaimBudget();
     take_listed(request.restriction->ids);
@@ -65,9 +65,10 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   reset_cursors_if_changed(request);
   quota_ = EndpointQuota(request.routes);
   budget_ = ClaimBudget(request);
-  constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !rows_to_skip_->ids.empty();
+  constrained_ =
+      request.ordering != Ordering::none || !accepts_all(request.routes) || !rows_to_skip_->skipped_ids.empty();
   takes_new_ = scope_of(request) == ClaimRestriction::Scope::all;
-  for (DueTimeScanState* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
+  for (DueTimeScanState* timed : {&retry_scan_, &scheduled_scan_}) timed->has_more = timed->is_exhausted = false;
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, claim_count_++);
   if (begin_passes()) {
     budget_.begin_share(shares.retries);
@@ -78,28 +79,28 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   budget_.begin_new();
   // take_new() returns false if no further rows may be locked after the new events.
   if (!takes_new_ || take_new()) fill_unused_share(0);
-  if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
+  if (retry_scan_.has_more || scheduled_scan_.has_more || budget_.whole().spent()) result_.more = true;
   end_passes();
   return std::move(result_);
 }
 
 // Claims up to `most` retries or scheduled events, from the place where the last walk of that kind stopped.
 void ClaimPasses::claim_by_due_time(Source source, std::size_t most) {
-  DueTimeScanState& timed = source == Source::retries ? retries_ : scheduled_;
+  DueTimeScanState& timed = source == Source::retries ? retry_scan_ : scheduled_scan_;
   if (source == Source::retries) most = std::min(most, quota_.retries_left());
   const bool follows = source == Source::scheduled && request_->ordering == Ordering::aggregate;
   if (follows) most -= claim_after_settled_heads(most);
-  if (most == 0 || timed.done) return;
+  if (most == 0 || timed.is_exhausted) return;
   const std::size_t before = result_.events.size();
   quota_.ask_for_retries(source == Source::retries);
-  const TimedWalk walk = walk_timed(source, timed.place, most);
+  const TimedWalk walk = walk_timed(source, timed.resume_position, most);
   quota_.ask_for_retries(false);
   if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) remember_costly_heads(before);
   // The state is {place, more, done}. At the end of the rows, the place is reset. This claim then walks them once more
   // only if the walk began at the first row and skipped some. Before the end, the place moves only if the walk skipped
   // many rows. Otherwise the next claim starts from the same place.
   if (walk.at_end)
-    timed = {{}, false, timed.place.id != 0 || walk.passed == 0};
+    timed = {{}, false, timed.resume_position.id != 0 || walk.passed == 0};
   else if (walk.passed >= kQuantum)
     timed = {walk.last, true, false};
 }
@@ -132,7 +133,7 @@ void ClaimPasses::fill_unused_share(std::size_t kept) {
 }
 
 void ClaimPasses::note_written(const std::vector<Event>& events) {
-  for (const Event& event : events) rows_to_skip_->written.push_back(event.id);
+  for (const Event& event : events) rows_to_skip_->last_claim_written_ids.push_back(event.id);
 }
 
 void ClaimPasses::add_claimed(std::vector<Event> events) {

@@ -27,11 +27,11 @@ namespace waybill::backends {
 ///
 /// Each database derives from this class, and reads, locks and writes the rows. The class is thread-confined, and a
 /// claim runs within a write transaction.
-class ClaimPasses : protected NewEventCursor::Rows {
+class ClaimPasses : protected NewEventCursor::RowScanner {
  public:
   /// Reports that the event was settled, so that its aggregate may move.
-  void hint(std::int64_t event_id) {
-    if (cursor_.engaged() && last_request_.ordering == Ordering::aggregate) cursor_.hint(event_id);
+  void on_event_settled(std::int64_t event_id) {
+    if (cursor_.engaged() && last_request_.ordering == Ordering::aggregate) cursor_.on_event_settled(event_id);
     if (costly_head_ids_.erase(event_id) != 0) settled_head_ids_.push_back(event_id);
   }
   /// Resets all cursors, because an event that they have already passed may have become claimable.
@@ -61,7 +61,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   [[nodiscard]] ClaimResult run_passes(const ClaimRequest& request, Timestamp now);
   /// Gives unused room to retries and scheduled events beyond their shares, but reserves room for `kept` other events.
   void fill_unused_share(std::size_t kept);
-  /// Call it before the rows are changed, so that RefusedRows knows them if the database refuses that.
+  /// Call it before the rows are changed, so that RefusedRowHandler knows them if the database refuses that.
   void note_written(const std::vector<Event>& events);
   /// Adds events whose rows the dialect claims to the result, and changes them as their rows are changed.
   void add_claimed(std::vector<Event> events);
@@ -74,9 +74,11 @@ class ClaimPasses : protected NewEventCursor::Rows {
     return std::min(most, budget_.pass().room_for(average_event_bytes_));
   }
   /// Returns whether claims must skip the event, because the database refuses to change its row.
-  [[nodiscard]] bool is_passed(std::int64_t event_id) const { return rows_to_skip_->ids.contains(event_id); }
+  [[nodiscard]] bool is_passed(std::int64_t event_id) const { return rows_to_skip_->skipped_ids.contains(event_id); }
   /// Returns whether the next walk over retries or scheduled events resumes somewhere after the first row.
-  [[nodiscard]] bool is_midway() const noexcept { return retries_.place.id != 0 || scheduled_.place.id != 0; }
+  [[nodiscard]] bool is_midway() const noexcept {
+    return retry_scan_.resume_position.id != 0 || scheduled_scan_.resume_position.id != 0;
+  }
 
   // These describe the running claim.
   const ClaimRequest* request_{nullptr};
@@ -92,9 +94,9 @@ class ClaimPasses : protected NewEventCursor::Rows {
 
  private:
   struct DueTimeScanState {
-    Place place;
-    bool more{false};  ///< The running claim stopped before the end.
-    bool done{false};  ///< The running claim has seen all, and left none that it may take later.
+    Place resume_position;
+    bool has_more{false};      ///< The running claim stopped before the end.
+    bool is_exhausted{false};  ///< The running claim has seen all, and left none that it may take later.
   };
 
   /// Prepares the passes. Returns false to leave out the shares of retries and scheduled events.
@@ -122,11 +124,11 @@ class ClaimPasses : protected NewEventCursor::Rows {
   ClaimRequest last_request_;  ///< The cursors hold as long as claims have these routes, order and partitions.
   std::uint64_t seen_recovery_count_{0};
   std::size_t open_endpoint_count_{0};
-  DueTimeScanState retries_;
-  DueTimeScanState scheduled_;
-  /// A "costly head" is a scheduled event that was found only after skipping many others. Once it is settled, hint()
-  /// moves it to settled_head_ids_, and the next events of its aggregate are read by id, which avoids another such
-  /// walk.
+  DueTimeScanState retry_scan_;
+  DueTimeScanState scheduled_scan_;
+  /// A "costly head" is a scheduled event that was found only after skipping many others. Once it is settled,
+  /// on_event_settled() moves it to settled_head_ids_, and the next events of its aggregate are read by id, which
+  /// avoids another such walk.
   std::unordered_set<std::int64_t> costly_head_ids_;
   std::vector<std::int64_t> settled_head_ids_;
 };

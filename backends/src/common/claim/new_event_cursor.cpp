@@ -41,7 +41,7 @@ std::optional<Duration> NewEventCursor::sweep_due_in(Timestamp now) const noexce
   return std::clamp(sweep_paused_until_ - now, Duration{0}, kSweepPacing.longest);
 }
 
-void NewEventCursor::hint(std::int64_t event_id) {
+void NewEventCursor::on_event_settled(std::int64_t event_id) {
   if (event_id >= cursor_id_) return;  // Its successors are in the tail, which is read anyway.
   // If there is no room for the hint, the sweep's pause ends instead, and the sweep finds the event.
   if (settled_event_hints_.size() < kMaxSettledEventHints)
@@ -50,7 +50,7 @@ void NewEventCursor::hint(std::int64_t event_id) {
     sweep_paused_until_ = Timestamp{};
 }
 
-bool NewEventCursor::take(Rows& rows, Timestamp now, std::size_t most) {
+bool NewEventCursor::take(RowScanner& rows, Timestamp now, std::size_t most) {
   has_more_rows_ = false;
   if (cursor_id_ == 0) cursor_id_ = resume_id_;
   resume_id_ = 0;
@@ -67,12 +67,12 @@ bool NewEventCursor::take(Rows& rows, Timestamp now, std::size_t most) {
   return has_more_rows_ || is_sweep_requested_;
 }
 
-void NewEventCursor::claim_after_cursor(Rows& rows, Timestamp now, std::size_t most) {
-  tail_fills_claims_ = false;
+void NewEventCursor::claim_after_cursor(RowScanner& rows, Timestamp now, std::size_t most) {
+  did_tail_fill_claim_ = false;
   if (most == 0) return;
   if (cursor_id_ == 0) may_rows_have_changed_ = false;
   const Walk walk = rows.walk(cursor_id_, kNoEnd, most);
-  tail_fills_claims_ = walk.taken == most;
+  did_tail_fill_claim_ = walk.taken == most;
   if (walk.walked < kQuantum) return;
   if (std::exchange(cursor_id_, walk.last_id) == 0) swept_at_ = now;
   // While the tail passes over rows, a sweep yields to it, but not beyond its longest pause.
@@ -83,10 +83,10 @@ void NewEventCursor::claim_after_cursor(Rows& rows, Timestamp now, std::size_t m
 
 // Does the next walk of the sweep, and returns how many events it has claimed. During a pause no sweep begins, but one
 // that is under way goes on unless the tail has enough events to fill the claims.
-std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
+std::size_t NewEventCursor::sweep(RowScanner& rows, Timestamp now, std::size_t most) {
   const bool resting = now < sweep_paused_until_;
   const bool midway = sweep_position_id_ != 0;
-  if (most == 0 || (resting && (tail_fills_claims_ || !midway))) {
+  if (most == 0 || (resting && (did_tail_fill_claim_ || !midway))) {
     has_more_rows_ = has_more_rows_ || midway;
     return 0;
   }
@@ -99,7 +99,7 @@ std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
   sweep_rows_since_pause_ += walk.walked;
   if (!walk.at_end) {
     has_more_rows_ = true;
-    if (tail_fills_claims_ && walk.taken == 0) pause_sweep(now);
+    if (did_tail_fill_claim_ && walk.taken == 0) pause_sweep(now);
     return walk.taken;
   }
   end_sweep(now);
@@ -120,12 +120,12 @@ void NewEventCursor::end_sweep(Timestamp now) {
 
 void NewEventCursor::pause_sweep(Timestamp now) {
   const auto rows = static_cast<int>(std::min<std::size_t>(std::exchange(sweep_rows_since_pause_, 0), 1U << 24));
-  const int halvings = tail_fills_claims_ ? 0 : sweep_pause_halvings_;  // A busy tail needs the time.
+  const int halvings = did_tail_fill_claim_ ? 0 : sweep_pause_halvings_;  // A busy tail needs the time.
   sweep_paused_until_ = now + kSweepPacing.pause_after(kAssumedScanTimePerRow * rows) / (1 << halvings);
 }
 
 // Claims the events before the cursor that this relay's own settlements have unblocked.
-std::size_t NewEventCursor::claim_hinted_aggregates(Rows& rows, std::size_t most) {
+std::size_t NewEventCursor::claim_hinted_aggregates(RowScanner& rows, std::size_t most) {
   std::size_t taken = 0;
   while (!settled_event_hints_.empty() && taken < most) {
     const std::size_t run = rows.follow(settled_event_hints_, cursor_id_, most - taken);

@@ -37,9 +37,9 @@ class NewEventCursor {
   };
 
   /// The scans that each store implements. When a claim's bytes are spent, all of `most` count as taken.
-  class Rows {
+  class RowScanner {
    public:
-    virtual ~Rows() = default;
+    virtual ~RowScanner() = default;
     /// Claims at most `most` events with after < id <= until, and skips at most kQuantum blocked ones.
     virtual Walk walk(std::int64_t after, std::int64_t until, std::size_t most) = 0;
     /// Claims at most `most` events from the front of the last hint's aggregate, up to the id `until`, and returns
@@ -48,31 +48,31 @@ class NewEventCursor {
   };
 
   /// Claims at most `most` events. Returns true if it stopped before it had seen all rows.
-  [[nodiscard]] bool take(Rows& rows, Timestamp now, std::size_t most);
-  /// Returns whether the cursor is set. The caller should then report settled events with hint().
+  [[nodiscard]] bool take(RowScanner& rows, Timestamp now, std::size_t most);
+  /// Returns whether the cursor is set. The caller should then report settled events with on_event_settled().
   [[nodiscard]] bool engaged() const noexcept { return cursor_id_ != 0; }
   /// Returns the id after which the tail begins, or 0 if the cursor is not set.
-  [[nodiscard]] std::int64_t place() const noexcept { return cursor_id_; }
+  [[nodiscard]] std::int64_t position() const noexcept { return cursor_id_; }
   /// Makes the next take() set the cursor to this id, unless it is set already. The sweep covers the earlier rows.
   void resume_at(std::int64_t place) noexcept { resume_id_ = place; }
   /// Reports that the event was settled, so the next event of its aggregate may be claimable before the cursor.
-  void hint(std::int64_t event_id);
+  void on_event_settled(std::int64_t event_id);
   /// Drops the cursor, because an earlier row may have become claimable, as after a requeue.
   void start_over() noexcept;
   /// A cheaper start_over() for frequent causes: the cursor stays, and sweeps follow each other without a pause until
   /// one finds nothing.
-  void sweep_again() noexcept { is_sweep_requested_ = true; }
+  void request_sweep() noexcept { is_sweep_requested_ = true; }
   /// Reports that any row may have changed since the last take(). A store that can't tell must be polled instead.
   void note_change() noexcept { may_rows_have_changed_ = true; }
   /// Returns the time until the sweep that note_change() has made necessary, or nullopt if none is needed.
   [[nodiscard]] std::optional<Duration> sweep_due_in(Timestamp now) const noexcept;
 
  private:
-  std::size_t claim_hinted_aggregates(Rows& rows, std::size_t most);
-  std::size_t sweep(Rows& rows, Timestamp now, std::size_t most);
+  std::size_t claim_hinted_aggregates(RowScanner& rows, std::size_t most);
+  std::size_t sweep(RowScanner& rows, Timestamp now, std::size_t most);
   void end_sweep(Timestamp now);
   void pause_sweep(Timestamp now);
-  void claim_after_cursor(Rows& rows, Timestamp now, std::size_t most);
+  void claim_after_cursor(RowScanner& rows, Timestamp now, std::size_t most);
 
   std::int64_t cursor_id_{0};  ///< It is 0 while the cursor is not set.
   std::int64_t resume_id_{0};
@@ -82,11 +82,11 @@ class NewEventCursor {
   Timestamp sweep_paused_until_{};
   Timestamp swept_at_{};  ///< The time of the last part of a sweep, or at which the cursor was set.
   Timestamp last_claim_time_{};
-  bool tail_fills_claims_{false};                  ///< In the last take(), the tail filled all the room left.
+  bool did_tail_fill_claim_{false};                ///< In the last take(), the tail filled all the room left.
   std::vector<std::int64_t> settled_event_hints_;  ///< The hints that are still to be followed.
   bool has_more_rows_{false};
   bool is_sweep_requested_{false};
-  bool is_running_requested_sweep_{false};  ///< sweep_again() has asked for the running sweep.
+  bool is_running_requested_sweep_{false};  ///< request_sweep() has asked for the running sweep.
   bool has_sweep_found_event_{false};       ///< The running sweep has claimed an event.
   int sweep_pause_halvings_{0};
   bool may_rows_have_changed_{false};  ///< note_change() was called since a walk last began at the first row.

@@ -1,5 +1,5 @@
 #pragma once
-// The types through which a store's claims and RefusedRows (refused_rows.hpp) tell each other about rows that the
+// The types through which a store's claims and RefusedRowHandler (refused_rows.hpp) tell each other about rows that the
 // database refuses to update, for example because of a constraint or trigger that the application has added.
 
 #include <cstdint>
@@ -16,11 +16,12 @@ class RowRefusedError : public StorageError {
   using StorageError::StorageError;
 };
 
-/// The state that RefusedRows shares with the claims of one store.
+/// The state that RefusedRowHandler shares with the claims of one store.
 struct RefusedRowState {
-  std::unordered_set<std::int64_t> ids;  ///< The events that claims must skip, because updating their rows has failed.
+  /// The events that claims must skip, because updating their rows has failed.
+  std::unordered_set<std::int64_t> skipped_ids;
   /// The rows that the last claim updated or tried to update: the suspects if it fails.
-  std::vector<std::int64_t> written;
+  std::vector<std::int64_t> last_claim_written_ids;
 };
 
 }  // namespace waybill::backends

@@ -1,6 +1,6 @@
-// Implements RefusedRows, which keeps an outbox row that the database refuses to update (because of a constraint or a
-// trigger, say) from holding up the others. A refused batch is halved until the row is found. Claims then skip that
-// row, and try it again from time to time.
+// Implements RefusedRowHandler, which keeps an outbox row that the database refuses to update (because of a constraint
+// or a trigger, say) from holding up the others. A refused batch is halved until the row is found. Claims then skip
+// that row, and try it again from time to time.
 //
 // The store's RefusedRowState connects this class with the claims: `ids` are the rows that they must skip, and
 // `written` are the rows that the last claim tried to update. One refused row is also recorded in a metadata entry, so
@@ -45,7 +45,7 @@ std::string refusal_text(const Event& row, std::string_view why) {
 
 }  // namespace
 
-std::optional<std::string> RefusedRows::run_catching_refusal(const std::function<void()>& work) {
+std::optional<std::string> RefusedRowHandler::run_catching_refusal(const std::function<void()>& work) {
   try {
     work();
     return std::nullopt;
@@ -59,8 +59,8 @@ std::optional<std::string> RefusedRows::run_catching_refusal(const std::function
 }
 
 template <class Item, class Refused>
-std::vector<SettleStatus> RefusedRows::write_bisecting(std::span<const Item> items, const Write<Item>& write,
-                                                       Refused refused) {
+std::vector<SettleStatus> RefusedRowHandler::write_bisecting(std::span<const Item> items, const Write<Item>& write,
+                                                             Refused refused) {
   std::vector<SettleStatus> statuses;
   for (std::size_t most = items.size(); statuses.size() < items.size();) {
     const auto part = items.subspan(statuses.size(), std::min(most, items.size() - statuses.size()));
@@ -74,16 +74,16 @@ std::vector<SettleStatus> RefusedRows::write_bisecting(std::span<const Item> ite
   return statuses;
 }
 
-ClaimRequest RefusedRows::begin_claim(ClaimRequest request) {
+ClaimRequest RefusedRowHandler::begin_claim(ClaimRequest request) {
   release_for_retry();
-  store_.refused_row_state().written.clear();
+  store_.refused_row_state().last_claim_written_ids.clear();
   request.limit = std::min(request.limit, claim_limit_);
   return request;
 }
 
 // After a claim that succeeded, doubles a reduced claim size if the claim filled it, and otherwise lifts the limit.
 // While rows are skipped, it tells the relay to come back for their next try.
-void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
+void RefusedRowHandler::end_claim(const ClaimRequest& request, ClaimResult& result) {
   const bool was_cut = claim_limit_ < request.limit && result.events.size() == claim_limit_;
   result.more = result.more || was_cut;
   claim_limit_ = was_cut ? 2 * claim_limit_ : SIZE_MAX;
@@ -94,11 +94,11 @@ void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
 
 // A claim chooses its own rows, so it can't be split like a list. After a refusal this returns no events, and either
 // skips the one suspect row or halves the size of the next claim, until one suspect is left.
-ClaimResult RefusedRows::claim(const ClaimRequest& request) {
+ClaimResult RefusedRowHandler::claim(const ClaimRequest& request) {
   if (is_adopted_) return writes_.claim(request);  // The ids of its new rows do not outlast a rollback.
   if (scope_of(request) == ClaimRestriction::Scope::listed) return claim_listed(request);
   ClaimResult result;
-  const std::vector<std::int64_t>& written = store_.refused_row_state().written;
+  const std::vector<std::int64_t>& written = store_.refused_row_state().last_claim_written_ids;
   const std::optional<std::string> why = run_catching_refusal([&] { result = writes_.claim(begin_claim(request)); });
   if (!why) {
     end_claim(request, result);
@@ -118,10 +118,10 @@ ClaimResult RefusedRows::claim(const ClaimRequest& request) {
 
 // Claims the ids that the request lists. Such a list can be halved, so the statuses are only there for
 // write_bisecting().
-ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
+ClaimResult RefusedRowHandler::claim_listed(const ClaimRequest& request) {
   release_for_retry();
   std::vector<std::int64_t> ids = request.restriction->ids;
-  std::erase_if(ids, [&](std::int64_t id) { return store_.refused_row_state().ids.contains(id); });
+  std::erase_if(ids, [&](std::int64_t id) { return store_.refused_row_state().skipped_ids.contains(id); });
   ClaimRestriction some = *request.restriction;
   ClaimRequest part = request;
   part.restriction = &some;
@@ -141,7 +141,7 @@ ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
   return all;
 }
 
-ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
+ExchangeResult RefusedRowHandler::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   if (settlements.empty()) return {{}, claim(request)};
   ExchangeResult result;
   if (!run_catching_refusal([&] { result = writes_.exchange(settlements, begin_claim(request)); })) {
@@ -165,13 +165,13 @@ ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, co
   return result;
 }
 
-std::vector<SettleStatus> RefusedRows::settle(std::span<const Settlement> settlements) {
+std::vector<SettleStatus> RefusedRowHandler::settle(std::span<const Settlement> settlements) {
   return write_bisecting(settlements, writes_.settle, [&](const Settlement& one, const std::string& why) {
     return handle_refused_settlement(one, why);
   });
 }
 
-SettleStatus RefusedRows::handle_refused_settlement(const Settlement& settlement, const std::string& why) {
+SettleStatus RefusedRowHandler::handle_refused_settlement(const Settlement& settlement, const std::string& why) {
   if (settlement.command == Command::succeed) {
     Settlement dead = settlement;
     dead.command = Command::reject;
@@ -187,11 +187,12 @@ SettleStatus RefusedRows::handle_refused_settlement(const Settlement& settlement
   return SettleStatus::fenced;
 }
 
-std::vector<SettleStatus> RefusedRows::extend(std::span<const Token> tokens, const Write<Token>& write) {
+std::vector<SettleStatus> RefusedRowHandler::extend(std::span<const Token> tokens, const Write<Token>& write) {
   return write_bisecting(tokens, write, [](const Token&, const std::string&) { return SettleStatus::locked; });
 }
 
-std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> events, const Write<Completion>& write) {
+std::vector<SettleStatus> RefusedRowHandler::complete(std::span<const Completion> events,
+                                                      const Write<Completion>& write) {
   release_for_retry();
   const auto refused = [&](const Completion& event, const std::string& why) {
     skip_row(event.id, why);
@@ -201,7 +202,7 @@ std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> even
   std::vector<Completion> tried;
   std::vector<std::size_t> places;
   for (std::size_t at = 0; at < events.size(); ++at) {
-    if (store_.refused_row_state().ids.contains(events[at].id)) continue;
+    if (store_.refused_row_state().skipped_ids.contains(events[at].id)) continue;
     tried.push_back(events[at]);
     places.push_back(at);
   }
@@ -211,19 +212,20 @@ std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> even
   return statuses;
 }
 
-std::vector<ExpiredLease> RefusedRows::expired(
+std::vector<ExpiredLease> RefusedRowHandler::list_expired_leases(
     std::size_t limit, const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired) {
   release_for_retry();
   std::vector<ExpiredLease> leases =
       find_expired(std::max(limit, limit + retry_queue_.size()));  // The sum may overflow.
-  std::erase_if(leases, [&](const ExpiredLease& one) { return store_.refused_row_state().ids.contains(one.token.id); });
+  std::erase_if(leases,
+                [&](const ExpiredLease& one) { return store_.refused_row_state().skipped_ids.contains(one.token.id); });
   if (leases.size() > limit) leases.resize(limit);
   return leases;
 }
 
 // Lets claims see some skipped rows again, at most once a second. Each refusal is an error in the server's log, so it
 // begins with one row, and doubles the number for as long as none is refused.
-void RefusedRows::release_for_retry() {
+void RefusedRowHandler::release_for_retry() {
   if (retry_queue_.empty() && retrying_ids_.empty()) return;
   const SteadyTime now = std::chrono::steady_clock::now();
   if (now < next_retry_at_) return;
@@ -231,17 +233,17 @@ void RefusedRows::release_for_retry() {
   if (id_in_metadata_entry_ && retrying_ids_.contains(*id_in_metadata_entry_)) id_in_metadata_entry_.reset();
   retrying_ids_.clear();
   for (; !retry_queue_.empty() && retrying_ids_.size() < next_retry_size_; retry_queue_.pop_front()) {
-    store_.refused_row_state().ids.erase(retry_queue_.front());
+    store_.refused_row_state().skipped_ids.erase(retry_queue_.front());
     retrying_ids_.insert(retry_queue_.front());
   }
   next_retry_size_ = std::min(2 * next_retry_size_, kMaxSkippedRows);
 }
 
-void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
+void RefusedRowHandler::skip_row(std::int64_t id, const std::string& why) {
   retrying_ids_.erase(id);
   next_retry_size_ = 1;
   next_retry_at_ = std::chrono::steady_clock::now() + kRefusedRowRetryInterval;
-  if (store_.refused_row_state().ids.insert(id).second) retry_queue_.push_back(id);
+  if (store_.refused_row_state().skipped_ids.insert(id).second) retry_queue_.push_back(id);
   try {
     report_refusal(id, why);
   } catch (const StorageError&) {
@@ -249,7 +251,7 @@ void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
   }
 }
 
-void RefusedRows::report_refusal(std::int64_t id, const std::string& why) {
+void RefusedRowHandler::report_refusal(std::int64_t id, const std::string& why) {
   if (const SteadyTime now = std::chrono::steady_clock::now(); now >= log_again_at_) {
     logged_ids_.clear();
     log_again_at_ = now + kLogAgainAfter;
@@ -265,7 +267,7 @@ void RefusedRows::report_refusal(std::int64_t id, const std::string& why) {
   id_in_metadata_entry_ = id;
 }
 
-std::vector<Finding> RefusedRows::findings() {
+std::vector<Finding> RefusedRowHandler::findings() {
   try {
     const std::optional<std::string> note = notes::kRefusedRow.find(store_);
     if (!note) return {};

@@ -19,7 +19,7 @@ namespace waybill::backends {
 /// Claims then skip that row, and with ordering its aggregate waits. The row is not marked as dead, because the cause
 /// may apply to every row and must not end all events; settle() has the one exception. Each second, some skipped rows
 /// are tried again, so delivery resumes by itself once the cause is removed.
-class RefusedRows {
+class RefusedRowHandler {
  public:
   template <class Item>
   using Write = std::function<std::vector<SettleStatus>(std::span<const Item>)>;
@@ -32,7 +32,7 @@ class RefusedRows {
 
   /// An existing (adopted) table records a refusal in its delivery table instead (adopted_show.cpp). For such a table,
   /// this class handles only the refusals that come at the COMMIT of a settlement.
-  RefusedRows(OpenStore& store, bool is_adopted, LogSink log, WriteOperations writes)
+  RefusedRowHandler(OpenStore& store, bool is_adopted, LogSink log, WriteOperations writes)
       : store_(store), is_adopted_(is_adopted), log_(std::move(log)), writes_(std::move(writes)) {}
 
   /// After a refusal the result is empty, and has `more` set.
@@ -44,7 +44,7 @@ class RefusedRows {
   [[nodiscard]] std::vector<SettleStatus> extend(std::span<const Token> tokens, const Write<Token>& write);
   [[nodiscard]] std::vector<SettleStatus> complete(std::span<const Completion> events, const Write<Completion>& write);
   /// Returns up to `limit` of the expired leases that `find_expired` returns, leaving out those of skipped rows.
-  [[nodiscard]] std::vector<ExpiredLease> expired(
+  [[nodiscard]] std::vector<ExpiredLease> list_expired_leases(
       std::size_t limit, const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired);
   /// Reports a row that was refused to any relay, as long as its status and version stay the same.
   [[nodiscard]] std::vector<Finding> findings();

@@ -37,7 +37,7 @@ void SavedCursor::before_claim(const ClaimRequest& request) {
 void SavedCursor::after_claim(const ClaimResult& result) noexcept {
   if (claim_kind_.empty()) return;
   try {
-    const std::int64_t place = store_.guarded("claim", [&] { return cursor_().place(); });
+    const std::int64_t place = store_.guarded("claim", [&] { return cursor_().position(); });
     const auto now = std::chrono::steady_clock::now();
     const bool is_walking = result.more && result.events.empty();
     if (place == saved_cursor_id_ || (is_walking && now - saved_at_ < std::chrono::seconds{1})) return;

@@ -18,7 +18,7 @@ namespace {
 
 /// Archived ids that are this far ahead of the table's counter were assigned by the writers, such as Snowflake ids. The
 /// counter will never reach them.
-constexpr std::int64_t kWriterAssignedIdLead = std::int64_t{1} << 40U;
+constexpr std::int64_t kMinWriterAssignedIdLead = std::int64_t{1} << 40U;
 
 bool is_status_column(std::string_view column) { return column == "publish_status" || column == "event_status"; }
 /// In these columns, any value other than the default hides a new row from the relays.
@@ -42,7 +42,7 @@ void add_problem(ColumnDrift& drift, std::string problem, bool loses_or_delays_e
 }
 
 void compare_values(const DriftCheckRules& rules, const ColumnShape& wanted, ColumnDrift& drift) {
-  const ColumnShape& real = *drift.real;
+  const ColumnShape& real = *drift.actual;
   ColumnShape& repaired = drift.repaired;
   repaired.type = rules.type_holding_both(real, wanted);
   drift.needs_manual_repair = repaired.type.empty();
@@ -55,7 +55,7 @@ void compare_values(const DriftCheckRules& rules, const ColumnShape& wanted, Col
 }
 
 void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
-  const ColumnShape& real = *drift.real;
+  const ColumnShape& real = *drift.actual;
   ColumnShape& repaired = drift.repaired;
   const bool loses_or_delays_events = affects_delivery(real.name);
   if (wanted.not_null && !real.not_null) {
@@ -93,7 +93,7 @@ ColumnDrift compare_column(Statements& statements, const DriftCheckRules& rules,
         wanted.name == "id" || is_status_column(wanted.name) || (wanted.not_null && wanted.default_value.empty());
     return drift;
   }
-  drift.real = *real;
+  drift.actual = *real;
   compare_values(rules, wanted, drift);
   compare_defaults(wanted, drift);
   if (wanted.name == "id" && (table.primary_key.empty() || table.primary_key.front() != "id")) {
@@ -101,9 +101,11 @@ ColumnDrift compare_column(Statements& statements, const DriftCheckRules& rules,
     drift.needs_manual_repair = drift.needs_manual_repair || !table.primary_key.empty();
   }
   if (drift.repaired.not_null && !real->not_null) {
-    drift.nulls = if_visible([&] { return count_rows_with_example(statements, "null_rows", table.name, wanted.name); });
-    if (drift.nulls.count != 0 && drift.repaired.default_value.empty()) {
-      add_problem(drift, "NULL in " + counted(drift.nulls.count, "row") + ", such as event " + drift.nulls.example,
+    drift.null_rows =
+        if_visible([&] { return count_rows_with_example(statements, "null_rows", table.name, wanted.name); });
+    if (drift.null_rows.count != 0 && drift.repaired.default_value.empty()) {
+      add_problem(drift,
+                  "NULL in " + counted(drift.null_rows.count, "row") + ", such as event " + drift.null_rows.example,
                   false);
       drift.needs_manual_repair = true;
     }
@@ -122,17 +124,17 @@ bool can_substitute_for_key(const KeyShape& real, const KeyShape& wanted) {
 /// Adds a KeyDrift unless the table has a key of that name that serves. It counts as losing or delaying events if the
 /// key is an index by which relays search the event table's status, or if nothing else keeps event numbers unique.
 void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive, TableDrift& table) {
-  const KeyShape* real = table.real.key(wanted.name);
+  const KeyShape* real = table.actual.key(wanted.name);
   if (real != nullptr && can_substitute_for_key(*real, wanted)) return;
   KeyDrift drift{wanted, real == nullptr, {}, !is_archive && is_status_column(wanted.columns.front()), false};
   const auto stands_in = [&](const KeyShape& other) { return can_substitute_for_key(other, wanted); };
-  if (wanted.unique && std::none_of(table.real.keys.begin(), table.real.keys.end(), stands_in)) {
+  if (wanted.unique && std::none_of(table.actual.keys.begin(), table.actual.keys.end(), stands_in)) {
     drift.loses_or_delays_events = true;
-    drift.duplicate_numbers =
-        if_visible([&] { return count_rows_with_example(statements, "repeated_numbers", table.real.name, {}); });
+    drift.duplicate_event_numbers =
+        if_visible([&] { return count_rows_with_example(statements, "repeated_numbers", table.actual.name, {}); });
     // Each unique key of a partitioned table must include the partitioning column.
     drift.needs_manual_repair =
-        drift.duplicate_numbers.count != 0 || table.real.options.find("partition by") != std::string::npos;
+        drift.duplicate_event_numbers.count != 0 || table.actual.options.find("partition by") != std::string::npos;
   }
   table.keys.push_back(std::move(drift));
 }
@@ -141,15 +143,15 @@ void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive
 TableDrift compare_table(Statements& statements, const DriftCheckRules& rules, TableShape real,
                          const TableDrift* events) {
   TableDrift drift;
-  drift.real = std::move(real);
-  TableShape wanted = parse_table_shape(rules.script, drift.real.name, rules.has_backslash_escapes);
+  drift.actual = std::move(real);
+  TableShape wanted = parse_table_shape(rules.migrations_sql, drift.actual.name, rules.has_backslash_escapes);
   for (ColumnShape& column : wanted.columns) {
     // An archive must hold whatever its table holds. Any status fits.
-    if (const ColumnShape* source = events != nullptr ? events->real.column(column.name) : nullptr)
+    if (const ColumnShape* source = events != nullptr ? events->actual.column(column.name) : nullptr)
       if (std::string wide = rules.type_holding_both(*source, column);
           !wide.empty() && !(rules.converts_json && column.type == "json") && !can_hide_row_from_relays(column.name))
         column.type = std::move(wide);
-    ColumnDrift one = compare_column(statements, rules, drift.real, column);
+    ColumnDrift one = compare_column(statements, rules, drift.actual, column);
     one.loses_or_delays_events = one.loses_or_delays_events && events == nullptr;
     if (!one.problems.empty()) drift.columns.push_back(std::move(one));
   }
@@ -186,8 +188,9 @@ std::vector<TableDrift> drift_of(Statements& statements, const DriftCheckRules& 
     drifts.back().is_application_owned = is_theirs;
   }
   // An id of 2^63 or more is negative here, and has a finding of its own.
-  const std::int64_t last_id = drifts.empty() || drifts.front().is_application_owned ? -1 : drifts.front().real.last_id;
-  if (last_id >= 0 && reusable_archived_id > last_id && reusable_archived_id - last_id < kWriterAssignedIdLead)
+  const std::int64_t last_id =
+      drifts.empty() || drifts.front().is_application_owned ? -1 : drifts.front().actual.last_assigned_id;
+  if (last_id >= 0 && reusable_archived_id > last_id && reusable_archived_id - last_id < kMinWriterAssignedIdLead)
     drifts.front().reusable_archived_id = reusable_archived_id;
   return drifts;
 }

@@ -13,7 +13,7 @@ namespace waybill::backends {
 inline constexpr const char* kOutboxName = "biz_outbox_event";
 inline constexpr const char* kJobsName = "biz_message_event";
 
-enum class TypeKind { whole, text, json, time, other };
+enum class TypeKind { integer, text, json, time, other };
 /// A server's type. `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
 struct TypeCapacity {
   TypeKind kind;
@@ -22,7 +22,7 @@ struct TypeCapacity {
 
 /// The parts of the comparison that depend on the database.
 struct DriftCheckRules {
-  std::string script;          ///< All migrations, concatenated.
+  std::string migrations_sql;  ///< All migrations, concatenated.
   bool has_backslash_escapes;  ///< See parse_table_shape().
   /// Reads the existing table, including its `last_id` and the collation of each text column.
   TableShape (*read)(Statements& statements, const std::string& table);
@@ -30,8 +30,8 @@ struct DriftCheckRules {
   std::string (*type_holding_both)(const ColumnShape& real, const ColumnShape& wanted);
   /// Returns the collation that the column needs, its current one if that will do.
   std::string (*required_collation)(const ColumnShape& real, const ColumnShape& wanted);
-  std::string_view cause;    ///< Names the tools that are known to alter tables in this database.
-  bool converts_json{true};  ///< A column of the type JSON takes the values of any other column that holds JSON.
+  std::string_view likely_cause;  ///< Names the tools that are known to alter tables in this database.
+  bool converts_json{true};       ///< A column of the type JSON takes the values of any other column that holds JSON.
   bool leaves_user_outbox_as_is{false};  ///< A biz_outbox_event that the application made is delivered from as it is.
 };
 
@@ -52,26 +52,26 @@ struct RowCountWithExample {
 
 /// How one column differs from its definition in the migrations.
 struct ColumnDrift {
-  std::optional<ColumnShape> real;     ///< Empty if the column is missing.
+  std::optional<ColumnShape> actual;   ///< Empty if the column is missing.
   ColumnShape repaired;                ///< The repaired definition, which is never narrower than `real`.
   std::vector<std::string> problems;   ///< Each is printed after the column's name.
-  RowCountWithExample nulls;           ///< The rows with NULL, if the column must not have any.
+  RowCountWithExample null_rows;       ///< The rows with NULL, if the column must not have any.
   bool loses_or_delays_events{false};  ///< The drift loses or delays events.
   bool needs_manual_repair{false};     ///< `init` can't repair it without guessing.
 };
 
 /// An index that is missing, or differs from its definition in the migrations.
 struct KeyDrift {
-  KeyShape wanted;
-  bool missing{false};                    ///< If false, a different key has its name.
-  RowCountWithExample duplicate_numbers;  ///< Duplicate event numbers that prevent a unique key.
+  KeyShape expected;
+  bool missing{false};                          ///< If false, a different key has its name.
+  RowCountWithExample duplicate_event_numbers;  ///< Duplicate event numbers that prevent a unique key.
   bool loses_or_delays_events{false};
   bool needs_manual_repair{false};
 };
 
 /// All differences of one table. `real` is the table as the database has it.
 struct TableDrift {
-  TableShape real;
+  TableShape actual;
   std::vector<ColumnDrift> columns;
   std::vector<KeyDrift> keys;
   std::int64_t reusable_archived_id{0};  ///< The archive's highest id if the table would assign it again, otherwise 0.

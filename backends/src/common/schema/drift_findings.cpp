@@ -40,7 +40,7 @@ Finding columns_finding(const TableDrift& table, std::string_view cause) {
     advice +=
         ". It can't repair " + list_of(needs_manual_repair) + ": do so by hand, as `waybill init --print-sql` shows";
   return {finding_level_of_drift(loses_or_delays_events), "columns",
-          table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
+          table.actual.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
 Finding keys_finding(const TableDrift& table, std::string_view cause) {
@@ -48,14 +48,15 @@ Finding keys_finding(const TableDrift& table, std::string_view cause) {
   std::string advice(kSchemaToolAdvice);
   bool loses_or_delays_events = false;
   for (const KeyDrift& key : table.keys) {
-    const char* effect =
-        key.wanted.unique && key.loses_or_delays_events ? ", so that an event can be written and delivered twice" : "";
-    list.push_back(key.wanted.name + (key.missing ? " is missing" : " was changed") + effect);
-    if (key.needs_manual_repair) advice += ". But " + duplicate_values_advice(table.real.name, key);
+    const char* effect = key.expected.unique && key.loses_or_delays_events
+                             ? ", so that an event can be written and delivered twice"
+                             : "";
+    list.push_back(key.expected.name + (key.missing ? " is missing" : " was changed") + effect);
+    if (key.needs_manual_repair) advice += ". But " + duplicate_values_advice(table.actual.name, key);
     loses_or_delays_events = loses_or_delays_events || key.loses_or_delays_events;
   }
   return {finding_level_of_drift(loses_or_delays_events), "keys",
-          table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
+          table.actual.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
 // Usually the same rows lack several values. The status is the first such column, and gets the example.
@@ -63,16 +64,16 @@ void add_null_row_findings(const TableDrift& table, std::vector<Finding>& findin
   std::string first;
   std::vector<std::string> others;
   for (const ColumnDrift& column : table.columns) {
-    if (column.nulls.count == 0 || !column.loses_or_delays_events || column.needs_manual_repair) continue;
-    const std::string rows = counted(column.nulls.count, "row") + " without " + column.repaired.name;
+    if (column.null_rows.count == 0 || !column.loses_or_delays_events || column.needs_manual_repair) continue;
+    const std::string rows = counted(column.null_rows.count, "row") + " without " + column.repaired.name;
     if (first.empty())
-      first = rows + ", such as event " + column.nulls.example;
+      first = rows + ", such as event " + column.null_rows.example;
     else
       others.push_back(rows);
   }
   if (first.empty()) return;
   findings.push_back({Finding::Level::error, "null-rows",
-                      table.real.name + " has " + first + (others.empty() ? "" : " (also " + list_of(others) + ")") +
+                      table.actual.name + " has " + first + (others.empty() ? "" : " (also " + list_of(others) + ")") +
                           "; relays do not find such rows",
                       table.is_application_owned
                           ? "set those columns with an UPDATE, and let the table's writers set them"
@@ -81,16 +82,16 @@ void add_null_row_findings(const TableDrift& table, std::vector<Finding>& findin
 
 // The application's table is as its owner wants it, so only what hinders delivery is worth a warning.
 void add_delivery_obstacle_findings(const TableDrift& table, std::vector<Finding>& findings) {
-  const std::string& name = table.real.name;
+  const std::string& name = table.actual.name;
   std::vector<std::string> short_ones;
   for (const ColumnDrift& column : table.columns) {
     const bool is_written = column.repaired.name == "locked_by" || column.repaired.name == "fail_reason";
-    if (!is_written || !column.real || column.real->type == column.repaired.type) continue;
+    if (!is_written || !column.actual || column.actual->type == column.repaired.type) continue;
     // MODIFY drops whatever it does not repeat, such as the column's comment.
-    std::string definition = column.real->text;
-    const std::size_t type = to_lower_ascii(definition).find(" " + column.real->type);
+    std::string definition = column.actual->definition;
+    const std::size_t type = to_lower_ascii(definition).find(" " + column.actual->type);
     if (type == std::string::npos) continue;
-    short_ones.push_back("MODIFY " + definition.replace(type + 1, column.real->type.size(), column.repaired.type));
+    short_ones.push_back("MODIFY " + definition.replace(type + 1, column.actual->type.size(), column.repaired.type));
   }
   if (!short_ones.empty())
     findings.push_back({Finding::Level::warning, "columns",
@@ -99,9 +100,9 @@ void add_delivery_obstacle_findings(const TableDrift& table, std::vector<Finding
   std::vector<std::string> names;
   std::vector<std::string> additions;
   for (const KeyDrift& key : table.keys) {
-    if (!key.missing || !(key.loses_or_delays_events || key.wanted.name == "idx_aggregate")) continue;
-    names.push_back(key.wanted.name);
-    additions.push_back("ADD " + key.wanted.text);
+    if (!key.missing || !(key.loses_or_delays_events || key.expected.name == "idx_aggregate")) continue;
+    names.push_back(key.expected.name);
+    additions.push_back("ADD " + key.expected.definition);
   }
   if (!names.empty())
     findings.push_back({Finding::Level::warning, "keys",
@@ -150,10 +151,10 @@ constexpr std::uint64_t kMinSnowflakeIdGap = 4096;
 
 struct RowWithWriterAssignedId {
   std::uint64_t id;
-  Timestamp time;
+  Timestamp create_time;
   std::string aggregate;
   std::string source;
-  std::string number;
+  std::string event_no;
 };
 
 /// Returns the newest rows, the highest id first, as far as their ids are large enough to contain a time.
@@ -175,12 +176,13 @@ std::optional<Finding> mixed_ids_finding(const std::vector<RowWithWriterAssigned
     return later.id - one.id >= kMinSnowflakeIdGap;
   });
   const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
-    return later.id - one.id == 1 && (later.source != one.source || later.time - one.time > std::chrono::seconds{1});
+    return later.id - one.id == 1 &&
+           (later.source != one.source || later.create_time - one.create_time > std::chrono::seconds{1});
   });
   if (own == rows.end() || given == rows.end()) return std::nullopt;
   return Finding{
       Finding::Level::warning, "mixed-ids",
-      "event " + own->number + " has an id of its writer's own, and the database gave the id of " + given->number +
+      "event " + own->event_no + " has an id of its writer's own, and the database gave the id of " + given->event_no +
           "; the database gives the ids that such a writer makes next, whose INSERT then fails",
       "give all writers the same generator of ids (docs/concepts/events.md), or leave all ids to the database"};
 }
@@ -188,9 +190,10 @@ std::optional<Finding> mixed_ids_finding(const std::vector<RowWithWriterAssigned
 }  // namespace
 
 std::string duplicate_values_advice(const std::string& table, const KeyDrift& key) {
-  if (key.duplicate_numbers.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";
-  return key.wanted.name + " can't be created while " + table + " has event numbers more than once (" +
-         std::to_string(key.duplicate_numbers.count) + ", such as " + key.duplicate_numbers.example +
+  if (key.duplicate_event_numbers.count == 0)
+    return key.expected.name + " can't be created while " + table + " has partitions";
+  return key.expected.name + " can't be created while " + table + " has event numbers more than once (" +
+         std::to_string(key.duplicate_event_numbers.count) + ", such as " + key.duplicate_event_numbers.example +
          "): delete or renumber the later rows first";
 }
 
@@ -202,8 +205,8 @@ std::vector<Finding> drift_findings(Statements& statements, const DriftCheckRule
       add_delivery_obstacle_findings(drift, findings);
       continue;
     }
-    if (!drift.columns.empty()) findings.push_back(columns_finding(drift, rules.cause));
-    if (!drift.keys.empty()) findings.push_back(keys_finding(drift, rules.cause));
+    if (!drift.columns.empty()) findings.push_back(columns_finding(drift, rules.likely_cause));
+    if (!drift.keys.empty()) findings.push_back(keys_finding(drift, rules.likely_cause));
     if (drift.reusable_archived_id != 0)
       findings.push_back({Finding::Level::warning, "ids",
                           table + " gives ids again that its archive has, up to " +
@@ -240,11 +243,11 @@ Finding id_order_finding(Statements& statements) {
   for (const RowWithWriterAssignedId& one : rows) {
     const auto [place, is_first] = next.try_emplace(one.aggregate, one);
     const RowWithWriterAssignedId& later = place->second;
-    if (!is_first && later.id - one.id >= kMinSnowflakeIdGap && later.time < one.time &&
-        one.time - later.time < kLargestSkew && is_whole(one.time) == is_whole(later.time))
+    if (!is_first && later.id - one.id >= kMinSnowflakeIdGap && later.create_time < one.create_time &&
+        one.create_time - later.create_time < kLargestSkew && is_whole(one.create_time) == is_whole(later.create_time))
       return {
           Finding::Level::warning, "id-order",
-          "event " + one.number + " of " + place->first + " was written after " + later.number +
+          "event " + one.event_no + " of " + place->first + " was written after " + later.event_no +
               ", but has the lower id, and ids decide the order; Snowflake ids of several servers do that",
           "leave the id to the database, and lock the aggregate's row before the INSERT (docs/concepts/delivery.md)"};
     place->second = one;

@@ -77,7 +77,7 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   driver.prepare_in_zone = nullptr;  // Preparing in the zone would bypass the dry run.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
     // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
-    if (!sql.starts_with("INSERT") || !dry_run_plan_->empty()) plan(doing);
+    if (!sql.starts_with("INSERT") || !dry_run_plan_->empty()) add_to_plan(doing);
   };
   dry_run_statements_.emplace(std::move(driver));
   log_ = [told = std::move(log_)](LogLevel level, std::string_view line) {
@@ -85,7 +85,7 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   };
 }
 
-void InitRun::plan(std::string line) {
+void InitRun::add_to_plan(std::string line) {
   if (std::find(dry_run_plan_->begin(), dry_run_plan_->end(), line) == dry_run_plan_->end())
     dry_run_plan_->push_back(std::move(line));
 }
@@ -106,37 +106,37 @@ void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const
   create_delivery_tables(statements(), chosen, log_, to_make, at_once, [&] {
     // The jobs' delivery table can't be worked out while the jobs table is only planned.
     if (!planned_tables_.contains(kJobsName)) return false;
-    plan("create table " + known_table(kJobsName)->delivery_table);
+    add_to_plan("create table " + known_table(kJobsName)->delivery_table);
     return true;
   });
 }
 
 // Changes are logged as warnings, so that --quiet does not hide them.
-void InitRun::report(std::string_view verb, const std::string& what) {
+void InitRun::report_change(std::string_view verb, const std::string& what) {
   if (dry_run_plan_ != nullptr)
-    plan(std::string(verb) + " " + what);
+    add_to_plan(std::string(verb) + " " + what);
   else if (log_)
     log_(LogLevel::warning, std::string(verb) + "d " + what);
 }
 
 void InitRun::change(std::string_view verb, const std::string& what, const std::function<void()>& work) {
   if (dry_run_plan_ == nullptr) work();
-  report(verb, what);
+  report_change(verb, what);
 }
 
 // Repairs the drift of one table as far as that is possible without guessing, and reports each change. The rest is
 // logged, except that a missing key which can't be created makes bring_up_to_date() throw at its end. Other missing
 // keys are left to that function, which creates them with the other missing parts.
-void InitRun::mend(TableDrift drift, const Steps& steps) {
+void InitRun::mend(TableDrift drift, const DialectSteps& steps) {
   if (drift.is_application_owned) return;
-  const std::string& table = drift.real.name;
+  const std::string& table = drift.actual.name;
   for (const ColumnDrift& column : drift.columns)
     if (column.needs_manual_repair && log_)
       log_(LogLevel::warning, "column " + column.repaired.name + " of " + table + " must be repaired by hand (" +
                                   problems_of(column) + "); `waybill init --print-sql` shows how it should be");
   for (const KeyDrift& key : drift.keys)
     if (key.needs_manual_repair && key.missing)
-      uncreatable_keys_.push_back({table, key.wanted.name, duplicate_values_advice(table, key)});
+      uncreatable_keys_.push_back({table, key.expected.name, duplicate_values_advice(table, key)});
     else if (key.needs_manual_repair && log_)
       log_(LogLevel::warning, duplicate_values_advice(table, key));
   std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.needs_manual_repair; });
@@ -145,29 +145,29 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
   if (dry_run_plan_ == nullptr) steps.mend(drift);
   for (const ColumnDrift& column : drift.columns) {
     const std::string name = column.repaired.name + " of " + table;
-    if (column.nulls.count != 0)
-      report("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") +
-                           ", such as event " + column.nulls.example);
-    if (column.real)
-      report("change",
-             "column " + name + " to " + definition_text(column.repaired) + " (it had: " + problems_of(column) + ")");
+    if (column.null_rows.count != 0)
+      report_change("change", name + " from NULL to its default in " + counted(column.null_rows.count, "row") +
+                                  ", such as event " + column.null_rows.example);
+    if (column.actual)
+      report_change("change", "column " + name + " to " + definition_text(column.repaired) +
+                                  " (it had: " + problems_of(column) + ")");
     else
-      report("create", "column " + name);
+      report_change("create", "column " + name);
   }
-  for (const KeyDrift& key : drift.keys) report("replace", "index " + key.wanted.name + " of " + table);
+  for (const KeyDrift& key : drift.keys) report_change("replace", "index " + key.expected.name + " of " + table);
   if (drift.reusable_archived_id != 0)
-    report("raise", "the next id of " + table + " above " + std::to_string(drift.reusable_archived_id) +
-                        ", its archive's highest");
+    report_change("raise", "the next id of " + table + " above " + std::to_string(drift.reusable_archived_id) +
+                               ", its archive's highest");
 }
 
 // Repairs an outbox that exists before the first `init`, since the migrations need its columns. If a column can't be
 // repaired, it throws before it changes that table. A table that counts as the application's is left alone.
-void InitRun::adopt(const Steps& steps) {
+void InitRun::convert_existing_outbox(const DialectSteps& steps) {
   for (TableDrift& drift : drift_of(statements(), steps.rules, kOutboxName)) {
     if (drift.is_application_owned) continue;
     for (const ColumnDrift& column : drift.columns)
       if (column.needs_manual_repair)
-        throw StorageError(ErrorCode::schema, "the existing table " + drift.real.name + " can't be converted to " +
+        throw StorageError(ErrorCode::schema, "the existing table " + drift.actual.name + " can't be converted to " +
                                                   "waybill's (" + column.repaired.name + ": " + problems_of(column) +
                                                   "); nothing was changed. Repair that column, or rename the table " +
                                                   "and describe it in a [table] section");
@@ -192,15 +192,15 @@ void InitRun::extend_archive(const std::string& table, const DriftCheckRules& ru
 
 // `found` is the database's schema version, or 0 if it has none. What is missing is listed before and after the
 // migrations: the difference is logged as their work, and the rest is created here.
-void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
+void InitRun::bring_up_to_date(std::size_t found, const DialectSteps& steps) {
   const std::size_t newest = real_statements_.driver().migrations;
-  if (found == 0) adopt(steps);
+  if (found == 0) convert_existing_outbox(steps);
   const std::vector<MissingPart> before = found == newest ? std::vector<MissingPart>{} : steps.missing();
   if (dry_run_plan_ == nullptr)
     steps.migrate(found);
   else if (found != newest)
-    plan(found == 0 ? "create table waybill_schema"
-                    : "migrate from schema version " + std::to_string(found) + " to " + std::to_string(newest));
+    add_to_plan(found == 0 ? "create table waybill_schema"
+                           : "migrate from schema version " + std::to_string(found) + " to " + std::to_string(newest));
   for (const char* table : {kOutboxName, kJobsName})
     for (TableDrift& drift : drift_of(statements(), steps.rules, table)) mend(std::move(drift), steps);
   // The tables of a fresh store are not worth logging.
@@ -215,7 +215,7 @@ void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
       make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
   note_makers(statements(), steps.rules);
   for (const std::string table : {kOutboxName, kJobsName}) extend_archive(table, steps.rules);
-  if (!uncreatable_keys_.empty()) throw StorageError(ErrorCode::schema, uncreatable_keys_.front().text);
+  if (!uncreatable_keys_.empty()) throw StorageError(ErrorCode::schema, uncreatable_keys_.front().create_sql);
 }
 
 std::string spaced_out(std::string_view script) {

@@ -14,7 +14,7 @@ namespace waybill::backends {
 class InitRun {
  public:
   /// The steps that each dialect implements.
-  struct Steps {
+  struct DialectSteps {
     DriftCheckRules rules;
     std::function<std::vector<MissingPart>()> missing;  ///< Lists what is missing, except for delivery tables.
     std::function<void(std::size_t found)> migrate;     ///< Runs the migrations after version `found`.
@@ -32,7 +32,7 @@ class InitRun {
   [[nodiscard]] const LogSink& log() const noexcept { return log_; }
 
   /// Migrates and repairs the tables of version `found`. Throws StorageError `schema` if the user must decide.
-  void bring_up_to_date(std::size_t found, const Steps& steps);
+  void bring_up_to_date(std::size_t found, const DialectSteps& steps);
   /// Calls create_delivery_tables() as a part of this run, after bring_up_to_date().
   void add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
                            const std::function<void(const std::function<void()>&)>& at_once);
@@ -40,12 +40,12 @@ class InitRun {
   void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
 
  private:
-  void report(std::string_view verb, const std::string& what);
-  void plan(std::string line);
+  void report_change(std::string_view verb, const std::string& what);
+  void add_to_plan(std::string line);
   /// Returns the parts to make. A dry run remembers the new tables among them, and does not list their indexes.
   [[nodiscard]] std::vector<MissingPart> schema_objects_to_create(std::vector<MissingPart> missing);
-  void adopt(const Steps& steps);
-  void mend(TableDrift drift, const Steps& steps);
+  void convert_existing_outbox(const DialectSteps& steps);
+  void mend(TableDrift drift, const DialectSteps& steps);
   /// Gives the table's archive the columns that the application has added to the table.
   void extend_archive(const std::string& table, const DriftCheckRules& rules);
 

@@ -41,7 +41,7 @@ void require_current(Statements& statements, const std::string& where) {
 
 void make_parts(Statements& statements, const std::vector<MissingPart>& parts, const LogSink& log) {
   for (const MissingPart& part : parts) {
-    statements.driver().execute(part.text, "create " + part.name());
+    statements.driver().execute(part.create_sql, "create " + part.name());
     if (log) log(LogLevel::info, "created " + part.name());
   }
 }

@@ -21,7 +21,7 @@ bool has_note(Statements& statements, const auto& note) {
 }
 
 bool has_waybill_time_defaults(const DriftCheckRules& rules, const TableShape& table) {
-  const TableShape ours = parse_table_shape(rules.script, table.name, rules.has_backslash_escapes);
+  const TableShape ours = parse_table_shape(rules.migrations_sql, table.name, rules.has_backslash_escapes);
   for (const char* name : {"create_time", "update_time"})
     if (const ColumnShape* time = table.column(name);
         time && are_equivalent_expressions(time->default_value, ours.column(name)->default_value))

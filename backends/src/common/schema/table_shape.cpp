@@ -129,7 +129,7 @@ void parse_column_clause(SqlTokens clause, ColumnShape& column, TableShape& tabl
   } else if (is_one_of(clause, 0, " generated ") && is_one_of(clause, clause.size() - 1, " identity ")) {
     column.auto_increment = true;
   } else if (!is_one_of(clause, 0, " null ")) {
-    column.rest += " " + source_text_of(clause);
+    column.ignored_clauses += " " + source_text_of(clause);
     if (is_one_of(clause, 0, " unique ")) table.keys.push_back({{}, {column.name}, true, {}});
   }
 }
@@ -137,7 +137,7 @@ void parse_column_clause(SqlTokens clause, ColumnShape& column, TableShape& tabl
 void parse_column_definition(SqlTokens words, TableShape& table) {
   ColumnShape column;
   column.name = bare_name(words.front());
-  column.text = source_text_of(words);
+  column.definition = source_text_of(words);
   std::size_t open = 0;  // The position stays 0 while the type is being read.
   for (std::size_t at = 1; at <= words.size(); ++at) {
     if (at < words.size() && !begins_clause(words, at, open)) continue;
@@ -225,7 +225,7 @@ const KeyShape* TableShape::key(std::string_view wanted) const {
 TableShape parse_table_shape(std::string_view script, const std::string& table, bool has_backslash_escapes) {
   const std::vector<std::string_view> words = tokenize_sql(script, has_backslash_escapes);
   TableShape shape = table_shape_from_tokens(words, table, has_backslash_escapes);
-  if (shape.columns.empty() || !shape.columns.front().text.starts_with("LIKE ")) return shape;
+  if (shape.columns.empty() || !shape.columns.front().definition.starts_with("LIKE ")) return shape;
   // `LIKE other` was parsed as a column named LIKE whose type is the other table. It stands for that table's columns,
   // without their defaults.
   std::vector<ColumnShape> columns =

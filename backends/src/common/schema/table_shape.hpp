@@ -11,21 +11,21 @@ namespace waybill::backends {
 /// A column as a CREATE TABLE defines it. Names, types and collations are in lower case.
 struct ColumnShape {
   std::string name;
-  std::string type;           ///< For example `varchar(64)` or `bigint unsigned`.
-  std::string collation;      ///< Its collation or else its character set, or empty for the table's.
-  std::string default_value;  ///< The DEFAULT as written, or empty if there is none or it is NULL.
-  std::string on_update;      ///< The whole ON UPDATE clause.
-  std::string rest;           ///< The clauses that waybill ignores, such as CHECK and COMMENT, as written.
+  std::string type;             ///< For example `varchar(64)` or `bigint unsigned`.
+  std::string collation;        ///< Its collation or else its character set, or empty for the table's.
+  std::string default_value;    ///< The DEFAULT as written, or empty if there is none or it is NULL.
+  std::string on_update;        ///< The whole ON UPDATE clause.
+  std::string ignored_clauses;  ///< The clauses that waybill ignores, such as CHECK and COMMENT, as written.
   bool not_null{false};
   bool auto_increment{false};
-  std::string text;  ///< The whole definition as written.
+  std::string definition;  ///< The whole definition as written.
 };
 
 struct KeyShape {
   std::string name;  ///< Empty for a UNIQUE constraint of SQLite.
   std::vector<std::string> columns;
   bool unique{false};
-  std::string text;  ///< Its definition within a table, or its CREATE INDEX.
+  std::string definition;  ///< Its definition within a table, or its CREATE INDEX.
 };
 
 struct TableShape {
@@ -35,7 +35,7 @@ struct TableShape {
   std::vector<KeyShape> keys;
   std::vector<std::string> constraints;  ///< All other table constraints, as written.
   std::string options;                   ///< The text after the definitions, in lower case.
-  std::int64_t last_id{0};               ///< The highest id that the database remembers assigning.
+  std::int64_t last_assigned_id{0};      ///< The highest id that the database remembers assigning.
 
   /// Both return nullptr for an unknown name.
   [[nodiscard]] const ColumnShape* column(std::string_view wanted) const;

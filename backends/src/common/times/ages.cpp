@@ -18,7 +18,7 @@ namespace waybill::backends {
 namespace {
 
 // A range is recorded this far beyond the clock's reading, so that a wrong clock causes one write a day.
-constexpr Duration kRangeRecordedAhead = std::chrono::hours{24};
+constexpr Duration kWrongClockRangeLookahead = std::chrono::hours{24};
 constexpr std::size_t kMaxWrongClockRanges = 64;
 
 std::vector<WrongTimes> parse_wrong_clock_ranges(std::string_view note) {
@@ -83,7 +83,7 @@ void WrongTimesLog::note(Timestamp now) {
     for (WrongTimes& one : all) {
       if (one.trusted_from <= soon) continue;
       if (now <= one.from) one.from = now - kHarmlessClockStep;
-      if (soon >= one.until) one.until = std::min(now + kRangeRecordedAhead, one.trusted_from);
+      if (soon >= one.until) one.until = std::min(now + kWrongClockRangeLookahead, one.trusted_from);
       noted_until = std::min(noted_until, one.until);
     }
   };
@@ -112,7 +112,7 @@ std::vector<WrongTimes> WrongTimesLog::ended_ranges(Timestamp now) {
   return apart;
 }
 
-void WrongTimesLog::start_ages(Timestamp now, const Redate& redate) {
+void WrongTimesLog::start_ages(Timestamp now, const FinishTimeCorrector& redate) {
   const std::vector<WrongTimes> over = ended_ranges(now);
   if (over.empty()) return;
   note(now);  // This clock may be behind, too.

@@ -29,7 +29,7 @@ struct WrongTimes {
 class WrongTimesLog {
  public:
   /// Sets the last change of all events that were finished within the range to the given time.
-  using Redate = std::function<void(const WrongTimes&, Timestamp)>;
+  using FinishTimeCorrector = std::function<void(const WrongTimes&, Timestamp)>;
 
   explicit WrongTimesLog(IEventQueries& store) : store_(store) {}
 
@@ -40,7 +40,7 @@ class WrongTimesLog {
   /// Returns the ranges that the clock has left behind, sorted and without overlap.
   [[nodiscard]] std::vector<WrongTimes> ended_ranges(Timestamp now);
   /// Redates the events of those ranges. Their real age is unknown, so they begin to age now.
-  void start_ages(Timestamp now, const Redate& redate);
+  void start_ages(Timestamp now, const FinishTimeCorrector& redate);
   /// Returns the time that start_ages() assigns. It is slightly before `now`, so that "older than 0s" matches all.
   [[nodiscard]] static Timestamp age_start_time(Timestamp now) { return now - std::chrono::seconds{1}; }
 

@@ -2,8 +2,9 @@
 // wait is stored as the time at which it ends, so a step of the clock would otherwise stretch it or cut it short.
 //
 // After a step back, a wait seems to have begun in the future, and it is restarted now with its original length. After
-// a step forward, the leases that still held get back the time that they had left. Each StatusScan (`round`) covers the
-// waits of one status. While its `passes` is above 0, all of them are read, and otherwise only samples.
+// a step forward, the leases that still held get back the time that they had left. Each WaitScanProgress (`round`)
+// covers the waits of one status. While its `full_scans_left` is above 0, all of them are read, and otherwise only
+// samples.
 
 #include "common/times/clock_watch.hpp"
 
@@ -50,7 +51,7 @@ bool for_each_page_of_waits(WaitRows& rows, Status status, Timestamp after, Wait
     for (std::size_t at = 0; at < waits.size(); at += ClockWatch::kWaitsPerPage)
       use(std::span(waits).subspan(at, std::min(ClockWatch::kWaitsPerPage, waits.size() - at)));
     if (waits.size() < most) return true;
-    place = waits.back().place;
+    place = waits.back().index_position;
   }
   return false;
 }
@@ -68,7 +69,7 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
       clock_step_detector_.read(now, uses_real_clock_ ? std::optional(steady_time()) : std::nullopt);
   // Two passes are needed: the caller may hold outcomes from before the step, and settle them after this check.
   if (clock.has_stepped_back())
-    for (StatusScan& round : status_scans_) round = {round.status, {}, 2};
+    for (WaitScanProgress& round : status_scans_) round = {round.status, {}, 2};
   try {
     if (clock.has_stepped_forward() && extend_leases_after_step(rows, clock)) leases = rows.list_expired_leases(limit);
     clock_step_detector_.accept();
@@ -88,50 +89,51 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
 bool ClockWatch::extend_leases_after_step(WaitRows& rows, const ClockReading& clock) {
   bool any = false;
   WaitIndexPosition place;
-  (void)for_each_page_of_waits(rows, Status::in_progress, clock.unstepped, place,
-                               [&](std::span<const StoredWait> page) {
-                                 any = true;  // The step counts even if another worker has extended the leases already.
-                                 std::vector<StoredWait> restarts;
-                                 for (const StoredWait& row : page) {
-                                   const std::optional<Lease> lease =
-                                       Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
-                                   if (lease && lease->until > row.wait.end && lease->until < WaitIndexPosition{}.end)
-                                     restarts.push_back(restarted_wait(row, lease->since, lease->until - lease->since));
-                                 }
-                                 if (!restarts.empty()) (void)rows.restart(restarts);
-                               });
+  (void)for_each_page_of_waits(
+      rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
+        any = true;  // The step counts even if another worker has extended the leases already.
+        std::vector<StoredWait> restarts;
+        for (const StoredWait& row : page) {
+          const std::optional<Lease> lease =
+              Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
+          if (lease && lease->until > row.wait.end && lease->until < WaitIndexPosition{}.ends_at)
+            restarts.push_back(restarted_wait(row, lease->since, lease->until - lease->since));
+        }
+        if (!restarts.empty()) (void)rows.restart(restarts);
+      });
   return any;
 }
 
 void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool checks_samples) {
   std::size_t restarted = 0;
-  for (StatusScan& round : status_scans_)
-    if (checks_samples && round.passes == 0) restarted += check_sample(rows, round, now);
+  for (WaitScanProgress& round : status_scans_)
+    if (checks_samples && round.full_scans_left == 0) restarted += check_sampled_waits(rows, round, now);
   // One wait from the future suggests that there are more, so all of them are read.
-  for (StatusScan& round : status_scans_)
-    if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
-  for (StatusScan& round : status_scans_)
-    if (round.passes > 0) restarted += check_all(rows, round, now);
+  for (WaitScanProgress& round : status_scans_)
+    if (restarted > 0 && round.full_scans_left == 0) round = {round.status, {}, 1};
+  for (WaitScanProgress& round : status_scans_)
+    if (round.full_scans_left > 0) restarted += check_all_waits(rows, round, now);
   if (restarted > 0 && log_)
     log_(LogLevel::warning, "the clock was set back: the lease or retry time of " + std::to_string(restarted) +
                                 (restarted == 1 ? " event" : " events") + " began in the future, and begins again now");
 }
 
-std::size_t ClockWatch::check_all(WaitRows& rows, StatusScan& round, Timestamp now) {
+std::size_t ClockWatch::check_all_waits(WaitRows& rows, WaitScanProgress& round, Timestamp now) {
   std::size_t restarted = 0;
   const auto use = [&](std::span<const StoredWait> page) { restarted += restart_future_waits(rows, page, now); };
-  if (for_each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
+  if (for_each_page_of_waits(rows, round.status, now, round.resume_position, use))
+    round = {round.status, {}, round.full_scans_left - 1};
   return restarted;
 }
 
 // Checks the waits that end last, where a step back shows first, and then the next few of a rotation through the rest.
 // Returns how many it has restarted.
-std::size_t ClockWatch::check_sample(WaitRows& rows, StatusScan& round, Timestamp now) {
+std::size_t ClockWatch::check_sampled_waits(WaitRows& rows, WaitScanProgress& round, Timestamp now) {
   const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kSampleRows);
   const std::size_t restarted = restart_future_waits(rows, farthest, now);
   if (restarted > 0 || farthest.size() < kSampleRows) return restarted;
-  const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.place, kSampleRows);
-  round.place = (in_turn.size() < kSampleRows ? farthest : in_turn).back().place;
+  const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.resume_position, kSampleRows);
+  round.resume_position = (in_turn.size() < kSampleRows ? farthest : in_turn).back().index_position;
   return restart_future_waits(rows, in_turn, now);
 }
 

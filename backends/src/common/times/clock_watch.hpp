@@ -19,13 +19,13 @@ namespace waybill::backends {
 
 /// The position of a row in the index of its status. The default position is after all rows.
 struct WaitIndexPosition {
-  Timestamp end{std::chrono::sys_days{std::chrono::year{9999} / 12 / 31}};
-  std::int64_t tries{0};  ///< The `retry_count`, if the index includes it.
+  Timestamp ends_at{std::chrono::sys_days{std::chrono::year{9999} / 12 / 31}};
+  std::int64_t retry_count{0};  ///< The `retry_count`, if the index includes it.
   std::int64_t id{0};
 };
 
 struct StoredWait {
-  WaitIndexPosition place;
+  WaitIndexPosition index_position;
   Wait wait;
 };
 
@@ -69,20 +69,20 @@ class ClockWatch {
 
  private:
   /// The progress of the scans through the waits of one status.
-  struct StatusScan {
+  struct WaitScanProgress {
     Status status;
-    WaitIndexPosition place{};
-    int passes{1};  ///< How many scans of all waits are still to be done.
+    WaitIndexPosition resume_position{};
+    int full_scans_left{1};  ///< How many scans of all waits are still to be done.
   };
 
   static bool extend_leases_after_step(WaitRows& rows, const ClockReading& clock);
   void restart_waits(WaitRows& rows, Timestamp now, bool checks_samples);
-  static std::size_t check_all(WaitRows& rows, StatusScan& round, Timestamp now);
-  static std::size_t check_sample(WaitRows& rows, StatusScan& round, Timestamp now);
+  static std::size_t check_all_waits(WaitRows& rows, WaitScanProgress& round, Timestamp now);
+  static std::size_t check_sampled_waits(WaitRows& rows, WaitScanProgress& round, Timestamp now);
 
   bool uses_real_clock_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;
-  std::array<StatusScan, 3> status_scans_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
+  std::array<WaitScanProgress, 3> status_scans_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
   StepDetector clock_step_detector_;
   bool reached_expired_limit_{false};  ///< The last check found as many expired leases as its limit allowed.
 };

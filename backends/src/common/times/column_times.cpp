@@ -40,7 +40,7 @@ std::optional<Duration> server_offset(Statements& statements, const std::string&
   return seconds ? std::optional<Duration>(std::chrono::seconds{*seconds}) : std::nullopt;
 }
 
-StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now) {
+StoreTimeFormat::UtcOffsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now) {
   const std::optional<Duration> server = server_offset(statements);
   if (const auto zone = configured_zone(statements.driver(), model)) return {zone->offset_at(now), server, true};
   const bool is_told = !model.time_zone.empty();
@@ -53,7 +53,7 @@ bool has_waybill_time_format(const Dialect& dialect, const TableModel& model, co
          (dialect.traits().enforces_types || (created != nullptr && created->type == "integer"));
 }
 
-ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts)
+TimeColumnSql::TimeColumnSql(Statements& statements, const TableModel& model, const TableFacts& facts)
     : dialect_(*statements.driver().dialect),
       table_(model.table),
       quoted_table_name_(dialect_.quoted_table(facts.name)),
@@ -64,7 +64,7 @@ ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const 
     if (const Column* one = facts.column(theirs); is_time_field(ours) && one != nullptr) columns_.emplace(ours, *one);
 }
 
-std::vector<const TableFacts::Column*> ColumnTimes::columns_in_same_format(std::string_view name) const {
+std::vector<const TableFacts::Column*> TimeColumnSql::columns_in_same_format(std::string_view name) const {
   const Column& first = column(name);
   std::vector<const Column*> all{&first};
   for (const auto& [ours, other] : columns_)
@@ -74,37 +74,37 @@ std::vector<const TableFacts::Column*> ColumnTimes::columns_in_same_format(std::
   return all;
 }
 
-bool ColumnTimes::needs_zone() const {
+bool TimeColumnSql::needs_zone() const {
   return has_json_time_field_ ||
          std::any_of(columns_.begin(), columns_.end(), [&](const auto& one) { return is_zoneless(one.second); });
 }
 
-std::string ColumnTimes::finished_time() const {
+std::string TimeColumnSql::finished_time_sql() const {
   for (const char* time : {"update_time", "published_time", "last_publish_time", "create_time"})
-    if (has(time)) return read(time);
+    if (has_column(time)) return read_sql(time);
   return {};
 }
 
-std::string ColumnTimes::time_zone_assumption() const {
+std::string TimeColumnSql::time_zone_assumption() const {
   if (zone_ || !server_zone_.empty() || !needs_zone()) return {};
   return "table '" + table_ + "': " + assumed_zone();
 }
 
-std::vector<Finding> ColumnTimes::findings() const {
+std::vector<Finding> TimeColumnSql::findings() const {
   if (uses_waybill_format_ || !needs_zone()) return {};
   const std::string assumed = time_zone_assumption();
   const std::string told = "times that name no zone are read in " + (zone_ ? zone_->name() : server_zone_);
   return {{Finding::Level::ok, "times", assumed.empty() ? told : assumed, {}}};
 }
 
-ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts,
-                                     TimeTypes types)
-    : ColumnTimes(statements, model, facts), types_(std::move(types)) {
+ServerTimeColumnSql::ServerTimeColumnSql(Statements& statements, const TableModel& model, const TableFacts& facts,
+                                         TimeTypeNames types)
+    : TimeColumnSql(statements, model, facts), types_(std::move(types)) {
   for (const auto& [ours, one] : columns_) {
-    if (is_of_type(one, types_.zoneless) || is_of_type(one, types_.absolute)) continue;
+    if (is_of_type(one, types_.zoneless) || is_of_type(one, types_.zoned)) continue;
     if (uses_waybill_format_ || !(is_of_type(one, "bigint") || is_of_type(one, "int") || is_of_type(one, "integer")))
       refuse_table(model, "its column '" + one.name + "' is of type " + one.type + "; a " + ours + " must be " +
-                              types_.zoneless + " or " + types_.absolute +
+                              types_.zoneless + " or " + types_.zoned +
                               (uses_waybill_format_ ? "" : ", or an INT or BIGINT that counts from 1970"));
     const auto sample = statements.prepare(statements.text("time_sample"),
                                            {{"column", dialect_.quoted(one.name)}, {"source", quoted_table_name_}});
@@ -113,34 +113,36 @@ ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& m
   if (zone_ || !needs_zone()) return;
   server_zone_ = model.time_zone;
   const std::optional<Duration> offset = server_offset(statements, server_zone_);
-  if (!offset) (void)TimeZone::named(server_zone_);  // TimeZone::named() throws for a zone's name, with advice.
+  // TimeZone::find_or_throw() throws for a zone's name, with advice.
+  if (!offset) (void)TimeZone::find_or_throw(server_zone_);
   server_offset_ = offset.value_or(Duration{0});
 }
 
-bool ServerColumnTimes::is_zoneless(const Column& column) const { return is_of_type(column, types_.zoneless); }
+bool ServerTimeColumnSql::is_zoneless(const Column& column) const { return is_of_type(column, types_.zoneless); }
 
 // Returns SQL that guesses the unit of a count since 1970 from its size, and picks the expression for seconds,
 // milliseconds, microseconds or nanoseconds. The first two bounds are the year 5138 in one unit and 1973 in the next.
 // The third is the end of the year 9999 in microseconds.
-std::string ServerColumnTimes::sql_by_time_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
+std::string ServerTimeColumnSql::sql_by_time_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
   return "CASE WHEN " + count + " < 100000000000 THEN " + in_unit[0] + " WHEN " + count + " < 100000000000000 THEN " +
          in_unit[1] + " WHEN " + count + " < 253402300800000000 THEN " + in_unit[2] + " ELSE " + in_unit[3] + " END";
 }
 
 // Returns SQL for a number whose size shows the unit in which an integer time column is to be written. It is the first
-// positive value from that column or one of the same type: in the row `t` if `in_row` is set, or else in a sample of
-// the table. MySQL does not let a statement read the table that it changes, so the constructor took the samples.
-std::string ServerColumnTimes::sample_of(std::string_view name, bool in_row) const {
+// positive value from that column or one of the same type: in the row `t` if `column_value_sql` is set, or else in a
+// sample of the table. MySQL does not let a statement read the table that it changes, so the constructor took the
+// samples.
+std::string ServerTimeColumnSql::unit_sample_sql(std::string_view name, bool in_row) const {
   std::string sample = "COALESCE(";
   for (const Column* one : columns_in_same_format(name)) {
-    if (in_row) sample += "NULLIF(GREATEST(" + dialect_.in_row(*one) + ", 0), 0), ";
+    if (in_row) sample += "NULLIF(GREATEST(" + dialect_.column_value_sql(*one) + ", 0), 0), ";
     if (const std::int64_t known = sample_value_by_column_.at(one->name); known > 0)
       sample += std::to_string(known) + ", ";
   }
   return sample + "100000000000)";  // Java and JavaScript count milliseconds.
 }
 
-std::string ServerColumnTimes::assumed_zone() const {
+std::string ServerTimeColumnSql::assumed_zone() const {
   return "its " + types_.zoneless + " columns are read in the server's zone, now " + format_offset(server_offset_) +
          "; if its writers use another one, name it with time_zone (Django and Hibernate's Instant write UTC)";
 }

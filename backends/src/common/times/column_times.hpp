@@ -20,7 +20,8 @@ namespace waybill::backends {
 /// Asks a server for the current offset of `zone` (empty: its own). Returns nullopt if it does not know that zone.
 [[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
 /// Returns the offsets for a table of the user's on a server.
-[[nodiscard]] StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now);
+[[nodiscard]] StoreTimeFormat::UtcOffsets offsets_on_server(Statements& statements, const TableModel& model,
+                                                            Timestamp now);
 /// Returns whether this is a biz_message_event that keeps its times as biz_outbox_event does. Where columns hold values
 /// of any type, one that the user created may have times of any format.
 [[nodiscard]] bool has_waybill_time_format(const Dialect& dialect, const TableModel& model, const TableFacts& facts);
@@ -29,23 +30,23 @@ namespace waybill::backends {
 ///
 /// Each `name` is a time column of biz_outbox_event that the model maps to a column of the table. All SQL refers to the
 /// table as `t`, and no expression may fail, whatever a row contains.
-class ColumnTimes {
+class TimeColumnSql {
  public:
-  virtual ~ColumnTimes() = default;
-  ColumnTimes(const ColumnTimes&) = delete;
-  ColumnTimes& operator=(const ColumnTimes&) = delete;
+  virtual ~TimeColumnSql() = default;
+  TimeColumnSql(const TimeColumnSql&) = delete;
+  TimeColumnSql& operator=(const TimeColumnSql&) = delete;
 
   /// Returns SQL for the time in waybill's own format. It yields NULL for a value that is not a time.
-  [[nodiscard]] virtual std::string read(std::string_view name) const = 0;
+  [[nodiscard]] virtual std::string read_sql(std::string_view name) const = 0;
   /// Does the same for a text, which is a time of ISO 8601 or a count from 1970.
-  [[nodiscard]] virtual std::string read_text(const std::string& text) const = 0;
+  [[nodiscard]] virtual std::string parse_text_sql(const std::string& text) const = 0;
   /// Returns SQL that converts `value` to the column's unit and format. A `?` occurs once in the result, which then
   /// needs no `t`. For any other value the result belongs in an UPDATE of `t`, and keeps an unreadable due time.
-  [[nodiscard]] virtual std::string written(std::string_view name, const std::string& value) const = 0;
+  [[nodiscard]] virtual std::string write_sql(std::string_view name, const std::string& value) const = 0;
   /// Returns the condition that the column's value is not a time, or nothing if its type rules that out.
-  [[nodiscard]] virtual std::string is_unreadable(std::string_view name) const = 0;
+  [[nodiscard]] virtual std::string unreadable_condition(std::string_view name) const = 0;
   /// Returns SQL for the last change of a finished row, or nothing if no column records it.
-  [[nodiscard]] virtual std::string finished_time() const;
+  [[nodiscard]] virtual std::string finished_time_sql() const;
 
   /// Returns a line for `init` that names the zone assumed when none is configured, or nothing.
   [[nodiscard]] std::string time_zone_assumption() const;
@@ -57,12 +58,12 @@ class ColumnTimes {
 
   /// A dialect's constructor throws StorageError `schema` for a column that can't hold a time, and ConfigError for an
   /// unknown zone.
-  ColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts);
+  TimeColumnSql(Statements& statements, const TableModel& model, const TableFacts& facts);
 
   [[nodiscard]] static bool holds_epoch_numbers(const Column& column) {
     return column.type.find("int") != std::string::npos;
   }
-  [[nodiscard]] bool has(std::string_view name) const { return columns_.contains(name); }
+  [[nodiscard]] bool has_column(std::string_view name) const { return columns_.contains(name); }
   [[nodiscard]] const Column& column(std::string_view name) const { return columns_.find(name)->second; }
   /// Returns the column, followed by the others that are probably written in the same format.
   [[nodiscard]] std::vector<const Column*> columns_in_same_format(std::string_view name) const;
@@ -85,31 +86,32 @@ class ColumnTimes {
 };
 
 /// The part that is common to servers, whose columns have a type for times or count from 1970.
-class ServerColumnTimes : public ColumnTimes {
+class ServerTimeColumnSql : public TimeColumnSql {
  public:
-  [[nodiscard]] std::string is_unreadable(std::string_view /*name*/) const final { return {}; }
+  [[nodiscard]] std::string unreadable_condition(std::string_view /*name*/) const final { return {}; }
 
  protected:
   /// The names of the types for times, as the server's users know them. They are in lower case in TableFacts.
-  struct TimeTypes {
+  struct TimeTypeNames {
     std::string zoneless;
-    std::string absolute;
+    std::string zoned;
   };
 
-  ServerColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts, TimeTypes types);
+  ServerTimeColumnSql(Statements& statements, const TableModel& model, const TableFacts& facts, TimeTypeNames types);
 
   [[nodiscard]] bool is_zoneless(const Column& column) const final;
   /// Returns SQL that picks an expression by the magnitude of `count`: seconds, milli-, micro- or nanoseconds. A
   /// boundary is 1973 in one unit and the year 5138 in the unit before; microseconds end with the year 9999.
   [[nodiscard]] static std::string sql_by_time_unit(const std::string& count,
                                                     const std::array<std::string, 4>& in_unit);
-  /// Returns SQL for a count that has the unit of a BIGINT column. It looks at the row `t` only if `in_row` is set.
-  [[nodiscard]] std::string sample_of(std::string_view name, bool in_row) const;
+  /// Returns SQL for a count that has the unit of a BIGINT column. It looks at the row `t` only if `column_value_sql`
+  /// is set.
+  [[nodiscard]] std::string unit_sample_sql(std::string_view name, bool in_row) const;
 
  private:
   [[nodiscard]] std::string assumed_zone() const final;
 
-  TimeTypes types_;
+  TimeTypeNames types_;
   Duration server_offset_{};
   std::map<std::string, std::int64_t> sample_value_by_column_;  ///< One value of each integer column, or 0.
 };

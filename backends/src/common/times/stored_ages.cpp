@@ -14,26 +14,27 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::size_t kRedateBatchRows = 100;
-constexpr std::chrono::milliseconds kPauseBetweenRedateBatches{2};  // Other writers get their turn meanwhile.
+constexpr std::size_t kCorrectionBatchRows = 100;
+constexpr std::chrono::milliseconds kPauseBetweenCorrections{2};  // Other writers get their turn meanwhile.
 constexpr std::size_t kUnlimitedCount = std::numeric_limits<std::ptrdiff_t>::max();
 
-std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
+std::optional<Timestamp> latest_change_time_up_to(Table& table, std::int64_t id) {
   return first_time(table.rows().named("latest_change").add_id(id));
 }
 
 /// Returns the latest time that the table shows to have passed, by its newest events and by the last one that was
 /// removed.
-std::optional<Timestamp> latest_change_of(Table& table) {
+std::optional<Timestamp> latest_change_time_of(Table& table) {
   const std::optional gone = last_removed_position(table.rows()).time;
-  return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(), gone});
+  return std::max(
+      {latest_change_time_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change_time(), gone});
 }
 
-void redate_rows_in_table(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
-  for (std::int64_t behind = 0;; std::this_thread::sleep_for(kPauseBetweenRedateBatches)) {
+void correct_finish_times_in_table(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
+  for (std::int64_t behind = 0;; std::this_thread::sleep_for(kPauseBetweenCorrections)) {
     const std::vector<std::int64_t> ids = store.read("start ages", [&] {
       Statement& select = store.table().upkeep().get_on(store.rows().text("finished_between"), table);
-      return integers(select.add_id(behind).add(wrong.from, wrong.until, kRedateBatchRows));
+      return integers(select.add_id(behind).add(wrong.from, wrong.until, kCorrectionBatchRows));
     });
     if (ids.empty()) return;
     store.write("start ages", [&] {
@@ -54,7 +55,7 @@ std::size_t count_finished(Table& table, Removal removal, Timestamp before, std:
   std::size_t count = 0;
   const auto add = [&](Statement& query) { count += static_cast<std::size_t>(first_integer(query).value_or(0)); };
   if (removal == Removal::purge && scope.rest)
-    add(get_unless_still_needed(table.upkeep(), table.upkeep().text("count_finished"), "", kArchiveTable)
+    add(get_with_unneeded_condition(table.upkeep(), table.upkeep().text("count_finished"), "", kArchiveTable)
             .add(before, most));
   if (scope.keys) add(finished_within(table, "count_finished", *scope.keys, before, most - count));
   return count;
@@ -62,7 +63,7 @@ std::size_t count_finished(Table& table, Removal removal, Timestamp before, std:
 
 void EventAgeCorrector::before_claim(const char* doing) {
   if (has_read_newest_time_) return;
-  log_.learn(store_.guarded(doing, [&] { return latest_change_of(store_.table()); }));
+  log_.learn(store_.guarded(doing, [&] { return latest_change_time_of(store_.table()); }));
   has_read_newest_time_ = true;
 }
 
@@ -74,7 +75,7 @@ void EventAgeCorrector::before_settling(const char* doing, std::span<const Settl
   // being finished, which may be older.
   if (!has_read_delivered_time_)
     log_.learn(
-        store_.guarded(doing, [&] { return latest_change_up_to(store_.table(), settlements.front().token.id); }));
+        store_.guarded(doing, [&] { return latest_change_time_up_to(store_.table(), settlements.front().token.id); }));
   has_read_delivered_time_ = true;
   log_.note(repository_.now());
 }
@@ -87,19 +88,19 @@ void EventAgeCorrector::before_cancel() {
 void EventAgeCorrector::start_ages() {
   log_.start_ages(repository_.now(), [&](const WrongTimes& wrong, Timestamp time) {
     if (store_.guarded("start ages", [&] { return store_.table().traits().archive; })) {
-      for (const char* table : {kMainTable, kArchiveTable}) redate_rows_in_table(store_, table, wrong, time);
+      for (const char* table : {kMainTable, kArchiveTable}) correct_finish_times_in_table(store_, table, wrong, time);
       return;
     }
-    const auto some = [&] { return store_.table().redate(wrong, time, kRedateBatchRows); };
-    while (store_.write("start ages", some) == kRedateBatchRows)
-      std::this_thread::sleep_for(kPauseBetweenRedateBatches);
+    const auto some = [&] { return store_.table().correct_finish_times(wrong, time, kCorrectionBatchRows); };
+    while (store_.write("start ages", some) == kCorrectionBatchRows)
+      std::this_thread::sleep_for(kPauseBetweenCorrections);
   });
 }
 
 // Counts the events that are old enough to be removed. Those that were finished under a wrong clock are about to get
 // the current time from start_ages(), so they are left out unless `before` is later than even that. The number in each
 // wrong range is the difference between the counts up to its two ends.
-std::size_t EventAgeCorrector::count_due(Removal removal, Timestamp before, std::size_t most) {
+std::size_t EventAgeCorrector::count_removable(Removal removal, Timestamp before, std::size_t most) {
   const Timestamp now = repository_.now();
   const bool spares = most != 0 && before <= WrongTimesLog::age_start_time(now);
   const std::vector<WrongTimes> spared = spares ? log_.ended_ranges(now) : std::vector<WrongTimes>{};

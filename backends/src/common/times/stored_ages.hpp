@@ -27,9 +27,9 @@ class EventAgeCorrector {
   /// Redates events that were finished under a wrong clock. Call it before an archive or a purge.
   void start_ages();
   /// Returns whether events that were finished under a wrong clock may still await start_ages().
-  [[nodiscard]] bool has_undated() { return !log_.ended_ranges(repository_.now()).empty(); }
+  [[nodiscard]] bool has_pending_corrections() { return !log_.ended_ranges(repository_.now()).empty(); }
   /// Like count_finished(), but leaves out the events that start_ages() would make too young to be removed.
-  [[nodiscard]] std::size_t count_due(Removal removal, Timestamp before, std::size_t most);
+  [[nodiscard]] std::size_t count_removable(Removal removal, Timestamp before, std::size_t most);
 
  private:
   OpenStore& store_;

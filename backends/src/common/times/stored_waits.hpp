@@ -24,17 +24,17 @@ class StoredWaits : public WaitRows {
   std::size_t restart(std::span<const StoredWait> restarts) override {
     return open_store_.write("restart waits", [&] {
       std::vector<std::int64_t> ids;
-      for (const StoredWait& one : restarts) ids.push_back(one.place.id);
+      for (const StoredWait& one : restarts) ids.push_back(one.index_position.id);
       const std::set<std::int64_t> locked = open_store_.table().try_lock_rows(ids);  // A later check retries these.
       ids.clear();
       for (const auto& [place, wait] : restarts) {
         if (locked.contains(place.id)) continue;
         Statement& row = statement(open_store_.rows().text("restart_wait"), wait.status);
-        row.add(wait.end, wait.changed, wait.claimed).add_id(place.id).add(place.end);
+        row.add(wait.end, wait.changed, wait.claimed).add_id(place.id).add(place.ends_at);
         if (row.run() != 0) ids.push_back(place.id);
       }
       open_store_.table().show(ids);
-      open_store_.start_over();
+      open_store_.reset_claim_cursors();
       return ids.size();
     });
   }

@@ -13,7 +13,7 @@
 namespace waybill::backends {
 namespace {
 
-using Changes = std::vector<TimeZone::Change>;
+using Changes = std::vector<TimeZone::OffsetChange>;
 
 constexpr int kLastYearOfRules = 2100;
 constexpr std::size_t kZoneHeaderBytes = 44;
@@ -26,9 +26,9 @@ bool is_in_convertible_range(Timestamp time) {
 std::optional<Duration> parse_fixed_offset(std::string_view text) {
   TextCursor cursor(text);
   const bool utc = cursor.skip("UTC") || cursor.skip("utc") || cursor.skip("GMT") || cursor.skip("Z");
-  if (utc && cursor.done()) return Duration{0};
+  if (utc && cursor.at_end()) return Duration{0};
   const std::optional<Duration> offset = cursor.skip(" ") ? cursor.unsigned_offset() : cursor.offset();
-  return cursor.done() && offset && std::chrono::abs(*offset) <= std::chrono::hours{14} ? offset : std::nullopt;
+  return cursor.at_end() && offset && std::chrono::abs(*offset) <= std::chrono::hours{14} ? offset : std::nullopt;
 }
 
 std::string zone_file(std::string_view name) {
@@ -56,13 +56,13 @@ std::int64_t number_at(std::string_view bytes, std::uint64_t at, unsigned width)
 
 /// Collects offsets in the order of their times.
 struct ZoneHistory {
-  Duration first{};
+  Duration initial_offset{};
   Changes changes;
 
   void add(Timestamp at, Duration offset) {
-    const Duration before = changes.empty() ? first : changes.back().after;
+    const Duration before = changes.empty() ? initial_offset : changes.back().offset_after;
     if (at < Timestamp{})
-      first = offset;
+      initial_offset = offset;
     else if (offset != before && (changes.empty() || at > changes.back().at))
       changes.push_back({at, before, offset});
   }
@@ -155,10 +155,10 @@ std::shared_ptr<const TimeZone> TimeZone::find(std::string_view text) {
     return std::make_shared<const TimeZone>(format_offset(*offset), *offset, Changes{});
   std::optional<ZoneHistory> history = read_zone_file(zone_file(text));
   if (!history) return nullptr;
-  return std::make_shared<const TimeZone>(std::string(text), history->first, std::move(history->changes));
+  return std::make_shared<const TimeZone>(std::string(text), history->initial_offset, std::move(history->changes));
 }
 
-std::shared_ptr<const TimeZone> TimeZone::named(std::string_view text) {
+std::shared_ptr<const TimeZone> TimeZone::find_or_throw(std::string_view text) {
   if (text.empty()) return nullptr;
   if (std::shared_ptr<const TimeZone> zone = find(text)) return zone;
   throw ConfigError("time_zone: '" + std::string(text) +
@@ -168,7 +168,7 @@ std::shared_ptr<const TimeZone> TimeZone::named(std::string_view text) {
 
 Duration TimeZone::offset_at(Timestamp time) const {
   const auto next = std::partition_point(changes_.begin(), changes_.end(), [&](auto& one) { return one.at <= time; });
-  return next == changes_.begin() ? initial_offset_ : std::prev(next)->after;
+  return next == changes_.begin() ? initial_offset_ : std::prev(next)->offset_after;
 }
 
 Timestamp TimeZone::to_local(Timestamp time) const {
@@ -177,28 +177,32 @@ Timestamp TimeZone::to_local(Timestamp time) const {
 
 Timestamp TimeZone::to_utc(Timestamp local) const {
   if (!is_in_convertible_range(local)) return local;
-  const auto next =
-      std::partition_point(changes_.begin(), changes_.end(), [&](auto& one) { return one.at + one.after <= local; });
-  return local - (next == changes_.begin() ? initial_offset_ : std::prev(next)->after);
+  const auto next = std::partition_point(changes_.begin(), changes_.end(),
+                                         [&](auto& one) { return one.at + one.offset_after <= local; });
+  return local - (next == changes_.begin() ? initial_offset_ : std::prev(next)->offset_after);
 }
 
 // Converts to a local time that never runs backwards, for times that the database compares. Where the clocks are set
 // back by an hour, this one runs at half speed from an hour before the change to an hour after it, and so passes
 // through the repeated hour once. from_steady() is the inverse.
 Timestamp TimeZone::to_steady(Timestamp time) const {
-  const auto next = std::partition_point(changes_.begin(), changes_.end(),
-                                         [&](auto& one) { return one.at + (one.before - one.after) <= time; });
-  if (next == changes_.end() || next->before < next->after) return to_local(time);
-  const Timestamp slow_from = next->at - (next->before - next->after);
-  return time < slow_from ? to_local(time) : next->at + next->after + (time - slow_from) / 2;
+  const auto next = std::partition_point(changes_.begin(), changes_.end(), [&](auto& one) {
+    return one.at + (one.offset_before - one.offset_after) <= time;
+  });
+  if (next == changes_.end() || next->offset_before < next->offset_after) return to_local(time);
+  const Timestamp slow_from = next->at - (next->offset_before - next->offset_after);
+  return time < slow_from ? to_local(time) : next->at + next->offset_after + (time - slow_from) / 2;
 }
 
 Timestamp TimeZone::from_steady(Timestamp local) const {
-  const auto next = std::partition_point(changes_.begin(), changes_.end(),
-                                         [&](auto& one) { return one.at + std::max(one.before, one.after) <= local; });
-  if (next == changes_.end() || local < next->at + std::min(next->before, next->after)) return to_utc(local);
-  if (next->before < next->after) return next->at;  // The clocks skip this time, so it comes with the change.
-  return next->at - (next->before - next->after) + 2 * (local - (next->at + next->after));
+  const auto next = std::partition_point(changes_.begin(), changes_.end(), [&](auto& one) {
+    return one.at + std::max(one.offset_before, one.offset_after) <= local;
+  });
+  if (next == changes_.end() || local < next->at + std::min(next->offset_before, next->offset_after))
+    return to_utc(local);
+  // The clocks skip this time, so it comes with the change.
+  if (next->offset_before < next->offset_after) return next->at;
+  return next->at - (next->offset_before - next->offset_after) + 2 * (local - (next->at + next->offset_after));
 }
 
 std::string format_offset(Duration offset) {

@@ -15,10 +15,10 @@ namespace waybill::backends {
 /// calendar mean "always" and "never", and are not converted.
 class TimeZone {
  public:
-  struct Change {
+  struct OffsetChange {
     Timestamp at;
-    Duration before;
-    Duration after;
+    Duration offset_before;
+    Duration offset_after;
   };
   static constexpr Timestamp kFirstConvertibleTime{std::chrono::sys_days{std::chrono::year{2} / 1 / 1}};
   static constexpr Timestamp kEndOfConvertibleTimes{std::chrono::sys_days{std::chrono::year{9999} / 1 / 1}};
@@ -26,14 +26,14 @@ class TimeZone {
   /// Accepts `UTC`, an offset (`+08:00`, `+0530`, `GMT+8`) or the name of a zone file. Otherwise returns nullptr.
   [[nodiscard]] static std::shared_ptr<const TimeZone> find(std::string_view text);
   /// Like find(), but returns nullptr only for an empty text, and throws ConfigError for an unknown zone.
-  [[nodiscard]] static std::shared_ptr<const TimeZone> named(std::string_view text);
+  [[nodiscard]] static std::shared_ptr<const TimeZone> find_or_throw(std::string_view text);
 
-  TimeZone(std::string name, Duration first, std::vector<Change> changes)
+  TimeZone(std::string name, Duration first, std::vector<OffsetChange> changes)
       : name_(std::move(name)), initial_offset_(first), changes_(std::move(changes)) {}
 
   /// An offset is always spelled like `+08:00`.
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
-  [[nodiscard]] const std::vector<Change>& changes() const noexcept { return changes_; }
+  [[nodiscard]] const std::vector<OffsetChange>& changes() const noexcept { return changes_; }
   [[nodiscard]] bool is_utc() const noexcept { return changes_.empty() && initial_offset_ == Duration{0}; }
   [[nodiscard]] Duration offset_at(Timestamp time) const;
 
@@ -49,7 +49,7 @@ class TimeZone {
  private:
   std::string name_;
   Duration initial_offset_;
-  std::vector<Change> changes_;
+  std::vector<OffsetChange> changes_;
 };
 
 /// Formats an offset like `+08:00`.

@@ -26,9 +26,9 @@ using Minutes = std::chrono::minutes;
 
 constexpr std::size_t kSampledEventCount = 32;
 constexpr std::chrono::seconds kZoneCheckInterval{3};
-constexpr Duration kMaxWriterClockSkew = Minutes{1};  ///< A writer's clock may be ahead by so much.
-constexpr Duration kPromptClaimDelay = Minutes{2};    ///< A prompt relay sees or claims an event within this time.
-constexpr Duration kReportedAgeError = Minutes{5};    ///< A larger error in the ages is reported.
+constexpr Duration kMaxWriterClockSkew = Minutes{1};   ///< A writer's clock may be ahead by so much.
+constexpr Duration kMaxPromptClaimDelay = Minutes{2};  ///< A prompt relay sees or claims an event within this time.
+constexpr Duration kAgeErrorWarningThreshold = Minutes{5};  ///< A larger error in the ages is reported.
 constexpr Duration kMinZoneShift = Minutes{15};
 constexpr Duration kSameStatementTolerance = std::chrono::seconds{2};
 constexpr Duration kMaxZoneShift = std::chrono::hours{26};
@@ -62,7 +62,7 @@ Duration create_time_lead(const Event& event, Timestamp now) {
 }
 
 bool fits_shift(Duration lead, Duration shift) {
-  return lead <= shift + kMaxWriterClockSkew && lead >= shift - kPromptClaimDelay;
+  return lead <= shift + kMaxWriterClockSkew && lead >= shift - kMaxPromptClaimDelay;
 }
 
 /// Returns true if neither a retry nor a schedule can explain a late claim.
@@ -90,7 +90,7 @@ std::optional<Duration> consistent_westward_shift(std::span<const Event> events,
   const std::optional<Duration> shift = westward_shift_of_event(*claimed.front(), now, assumed);
   const auto agrees = [&](const Event* event) { return westward_shift_of_event(*event, now, assumed) == shift; };
   const bool apart = *claimed.front()->last_publish_time - *claimed.back()->last_publish_time >
-                     kPromptClaimDelay + kMaxWriterClockSkew;
+                     kMaxPromptClaimDelay + kMaxWriterClockSkew;
   return apart && std::all_of(claimed.begin(), claimed.end(), agrees) ? shift : std::nullopt;
 }
 
@@ -114,7 +114,7 @@ bool is_due_after_shift(const Event& event, Duration shift) {
          *event.next_retry_time <= event.create_time + shift + kSameStatementTolerance;
 }
 
-std::string in_hours_and_minutes(Duration duration) {
+std::string format_hours_and_minutes(Duration duration) {
   const std::int64_t minutes = std::chrono::round<Minutes>(std::chrono::abs(duration)).count();
   return (minutes < 60 ? "" : std::to_string(minutes / 60) + "h") +
          (minutes % 60 == 0 ? "" : std::to_string(minutes % 60) + "m");
@@ -122,7 +122,7 @@ std::string in_hours_and_minutes(Duration duration) {
 
 }  // namespace
 
-ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes& times, const IClock* clock,
+ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimeFormat& times, const IClock* clock,
                      LogSink log)
     : store_(store),
       repository_(repository),
@@ -132,7 +132,7 @@ ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes&
 
 ZoneWatch::NewestEventsSample ZoneWatch::take_sample() {
   NewestEventsSample sample;
-  sample.newest =
+  sample.events =
       repository_.query({}, {.limit = kSampledEventCount, .newest_first = true, .after_id = {}, .payloads = false});
   sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
   sample.has_only_epoch_times = times_.has_only_epoch_times();
@@ -147,9 +147,9 @@ ZoneWatch::NewestEventsSample ZoneWatch::take_sample() {
 // - Unless a zone is configured, single events that fit the two likeliest mistakes: the server's zone, and UTC.
 std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::detect_writer_shift(const NewestEventsSample& sample,
                                                                          std::optional<Timestamp> waiting) {
-  const std::vector<Event>& events = sample.newest;
+  const std::vector<Event>& events = sample.events;
   const Timestamp now = sample.now;
-  const StoreTimes::Offsets& offsets = sample.offsets;
+  const StoreTimeFormat::UtcOffsets& offsets = sample.offsets;
   if (now < kEarliestSetClock) return std::nullopt;
   const Duration to_server = offsets.server.value_or(offsets.assumed) - offsets.assumed;
   Duration ahead{};
@@ -164,11 +164,12 @@ std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::detect_writer_shift(const N
         by_server ? offsets.server : smallest_zone_offset_from(offsets.assumed + ahead - kMaxWriterClockSkew);
     return WriterTimeShift{zone ? *zone - offsets.assumed : ahead, zone};
   }
-  if (ahead > kReportedAgeError) return WriterTimeShift{ahead, std::nullopt};
+  if (ahead > kAgeErrorWarningThreshold) return WriterTimeShift{ahead, std::nullopt};
   if (sample.has_only_epoch_times) return std::nullopt;
   if (const std::optional<Duration> shift = consistent_westward_shift(events, now, offsets.assumed))
     return WriterTimeShift{*shift, offsets.assumed + *shift};
-  if (offsets.told) return std::nullopt;  // The checks below are only hints, which a configured zone outweighs.
+  // The checks below are only hints, which a configured zone outweighs.
+  if (offsets.is_zone_configured) return std::nullopt;
   for (const Duration shift : {to_server, -offsets.assumed}) {
     if (shift < -kMinZoneShift && shows_westward_shift(events, now, shift))
       return WriterTimeShift{shift, offsets.assumed + shift};
@@ -181,10 +182,10 @@ std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::detect_writer_shift(const N
 
 // Returns the westward shift that all events since the last check have in common. Those were written in the meantime,
 // whatever their create_time says, so a backlog can't explain their age.
-std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_of_arrivals(const NewestEventsSample& sample) const {
+std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_since_last_check(const NewestEventsSample& sample) const {
   if (!last_check_time_) return std::nullopt;
   std::optional<Duration> common;
-  for (const Event& event : sample.newest) {
+  for (const Event& event : sample.events) {
     if (std::find(checked_event_ids_.begin(), checked_event_ids_.end(), event.id) != checked_event_ids_.end()) break;
     const std::optional<Duration> shift = westward_shift_of_event(event, sample.now, sample.offsets.assumed);
     if (!shift || shift != common.value_or(*shift) ||
@@ -196,21 +197,21 @@ std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_of_arrivals(const New
 }
 
 Finding ZoneWatch::finding_of(const WriterTimeShift& shift, const NewestEventsSample& sample) {
-  const StoreTimes::Offsets& offsets = sample.offsets;
-  const std::string size = in_hours_and_minutes(shift.size);
-  if (!shift.zone || sample.has_only_epoch_times)
+  const StoreTimeFormat::UtcOffsets& offsets = sample.offsets;
+  const std::string size = format_hours_and_minutes(shift.amount);
+  if (!shift.zone_offset || sample.has_only_epoch_times)
     return {Finding::Level::warning, "future-times",
             "events say that they were created up to " + size + " from now, so their ages are not known",
             std::string("unless this clock was set back, correct their writer's clock") +
                 (sample.has_only_epoch_times ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
-  const bool east = shift.size > Duration{0};
-  const std::string zone = format_offset(*shift.zone);
+  const bool east = shift.amount > Duration{0};
+  const std::string zone = format_offset(*shift.zone_offset);
   return {Finding::Level::warning, "time-zone",
           std::string(shift.due_times_only ? "due times" : "times") + " seem to be written in the time zone " + zone +
-              (shift.zone == offsets.server ? ", the server's," : "") + " and are read in " +
+              (shift.zone_offset == offsets.server ? ", the server's," : "") + " and are read in " +
               format_offset(offsets.assumed) + ": scheduled events are delivered " + size + (east ? " late" : " early"),
-          std::string(offsets.told ? "correct the store's time_zone, or that of [table], to "
-                                   : "add to the store's URL time_zone=") +
+          std::string(offsets.is_zone_configured ? "correct the store's time_zone, or that of [table], to "
+                                                 : "add to the store's URL time_zone=") +
               zone + ", or the zone's name if it has daylight saving time"};
 }
 
@@ -218,7 +219,7 @@ bool ZoneWatch::is_first_report(const WriterTimeShift& shift) const {
   static std::mutex mutex;
   static auto& told = *new std::set<std::pair<std::string, std::optional<Duration>>>;
   const std::lock_guard lock(mutex);
-  return told.emplace(times_.place(), shift.zone).second;
+  return told.emplace(times_.table_identity(), shift.zone_offset).second;
 }
 
 std::vector<Finding> ZoneWatch::findings() {
@@ -244,9 +245,9 @@ void ZoneWatch::check_new_events() {
     if (!log_) return;
     const NewestEventsSample sample = take_sample();
     std::optional<WriterTimeShift> shift = detect_writer_shift(sample, std::nullopt);
-    if (!shift) shift = shift_of_arrivals(sample);
+    if (!shift) shift = shift_since_last_check(sample);
     last_check_time_ = sample.now;
-    checked_event_ids_ = ids_of(sample.newest);
+    checked_event_ids_ = ids_of(sample.events);
     if (!shift || !is_first_report(*shift)) return;
     const Finding finding = finding_of(*shift, sample);
     log_(LogLevel::warning, finding.detail + "; " + finding.advice);
@@ -263,10 +264,11 @@ std::optional<Timestamp> ZoneWatch::corrected_create_time(std::optional<Timestam
   const bool may_be_west = !times_.has_only_epoch_times() && *created < now - kMinZoneShift;
   if (!may_be_east && !may_be_west) return created;
   const std::optional<WriterTimeShift> shift = detect_writer_shift(take_sample(), created);
-  if (!shift || !shift->zone || shift->due_times_only || !(shift->size > Duration{0} ? may_be_east : may_be_west))
+  if (!shift || !shift->zone_offset || shift->due_times_only ||
+      !(shift->amount > Duration{0} ? may_be_east : may_be_west))
     return created;
   // If the correction would put it in the future, its writer was right, or wrong by much more.
-  return *created - shift->size <= now + kMaxWriterClockSkew ? std::min(*created - shift->size, now) : *created;
+  return *created - shift->amount <= now + kMaxWriterClockSkew ? std::min(*created - shift->amount, now) : *created;
 }
 
 }  // namespace waybill::backends

@@ -20,7 +20,7 @@ namespace waybill::backends {
 class ZoneWatch {
  public:
   /// With a `clock` other than the system's it detects nothing, since no real writer agrees with a simulated clock.
-  ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes& times, const IClock* clock, LogSink log);
+  ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimeFormat& times, const IClock* clock, LogSink log);
 
   [[nodiscard]] std::vector<Finding> findings();
   /// Checks new events every few seconds and logs each finding once. A relay may call it as often as it likes.
@@ -31,14 +31,14 @@ class ZoneWatch {
  private:
   /// The amount by which the writers' times are ahead of the assumed zone.
   struct WriterTimeShift {
-    Duration size{};
-    std::optional<Duration> zone;  ///< The offset that explains it, or empty if a clock is simply wrong.
+    Duration amount{};
+    std::optional<Duration> zone_offset;  ///< The offset that explains it, or empty if a clock is simply wrong.
     bool due_times_only{false};
   };
   struct NewestEventsSample {
-    std::vector<Event> newest;  ///< The newest comes first.
+    std::vector<Event> events;  ///< The newest comes first.
     Timestamp now{};
-    StoreTimes::Offsets offsets{};
+    StoreTimeFormat::UtcOffsets offsets{};
     bool has_only_epoch_times{false};
   };
 
@@ -46,14 +46,14 @@ class ZoneWatch {
   /// `waiting` is the create_time of one more event, which is unfinished.
   [[nodiscard]] static std::optional<WriterTimeShift> detect_writer_shift(const NewestEventsSample& sample,
                                                                           std::optional<Timestamp> waiting);
-  [[nodiscard]] std::optional<WriterTimeShift> shift_of_arrivals(const NewestEventsSample& sample) const;
+  [[nodiscard]] std::optional<WriterTimeShift> shift_since_last_check(const NewestEventsSample& sample) const;
   [[nodiscard]] static Finding finding_of(const WriterTimeShift& shift, const NewestEventsSample& sample);
   /// Returns true once per process and table, because each worker of a relay has a store of its own.
   [[nodiscard]] bool is_first_report(const WriterTimeShift& shift) const;
 
   OpenStore& store_;
   IEventRepository& repository_;
-  StoreTimes& times_;
+  StoreTimeFormat& times_;
   bool uses_real_clock_;
   LogSink log_;
   std::chrono::steady_clock::time_point next_check_time_{};

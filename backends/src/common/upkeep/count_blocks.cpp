@@ -26,57 +26,58 @@ std::string checksum_of_blocks(std::string_view words) { return detail::hex_digi
 /// - the first unfinished event, where delivery goes on, if the pair has unfinished ones. This distance counts only
 ///   unfinished events, and is scaled up to the table's size.
 /// An empty block is merged first, and the last block never is.
-std::size_t cheapest_merge(const std::vector<CountBlock>& blocks) {
+std::size_t cheapest_merge_index(const std::vector<CountBlock>& blocks) {
   double rows = 0, unfinished = 0;
   for (const CountBlock& block : blocks) {
-    rows += static_cast<double>(block.rows);
-    unfinished += static_cast<double>(block.unfinished);
+    rows += static_cast<double>(block.row_count);
+    unfinished += static_cast<double>(block.unfinished_count);
   }
   std::size_t best = 0;
   double least = std::numeric_limits<double>::max(), rows_before = 0, unfinished_before = 0;
   for (std::size_t at = 0; at + 2 < blocks.size(); ++at) {
-    const auto size = static_cast<double>(blocks[at].rows + blocks[at + 1].rows);
-    const auto open = static_cast<double>(blocks[at].unfinished + blocks[at + 1].unfinished);
+    const auto size = static_cast<double>(blocks[at].row_count + blocks[at + 1].row_count);
+    const auto open = static_cast<double>(blocks[at].unfinished_count + blocks[at + 1].unfinished_count);
     double distance = rows - rows_before - size;
     if (open < size) distance = std::min(distance, rows_before - unfinished_before);
     if (open > 0) distance = std::min(distance, rows * unfinished_before / unfinished);
-    if (const double loss = blocks[at].rows == 0 ? 0 : size / (distance + kMaintenancePageRows); loss < least) {
+    if (const double loss = blocks[at].row_count == 0 ? 0 : size / (distance + kMaintenancePageRows); loss < least) {
       least = loss;
       best = at;
     }
-    rows_before += static_cast<double>(blocks[at].rows);
-    unfinished_before += static_cast<double>(blocks[at].unfinished);
+    rows_before += static_cast<double>(blocks[at].row_count);
+    unfinished_before += static_cast<double>(blocks[at].unfinished_count);
   }
   return best;
 }
 
 }  // namespace
 
-bool CountKey::is_finished() const { return is_final(static_cast<Status>(status)); }
+bool DailyCountKey::is_finished() const { return is_final(static_cast<Status>(status)); }
 
 // The entry has four numbers for the whole state, and then the blocks; to_note() shows the order. A block is four
 // numbers and the number of its counts. A count is a day, a status, an event type, its number of events, and the day's
 // purged events. These go into the daily counts without being checked against the table, so the entry ends in a
 // checksum.
-CountBlocks CountBlocks::from_note(std::string_view note) {
+BlockRollupState BlockRollupState::from_note(std::string_view note) {
   const std::string_view text = note.substr(0, note.size() - std::min(note.size(), kChecksumDigits));
   if (note.substr(text.size()) != checksum_of_blocks(text)) return {};
   MetadataReader words(text);
-  CountBlocks all{static_cast<std::uint64_t>(words.number()), words.number(), words.number(), words.number(), {}, {}};
+  BlockRollupState all{
+      static_cast<std::uint64_t>(words.number()), words.number(), words.number(), words.number(), {}, {}};
   while (words.has_more()) {
     CountBlock block{words.number(), words.number(), words.number(), static_cast<std::uint64_t>(words.number())};
     for (std::int64_t left = words.number(); left > 0 && words.is_valid(); --left) {
-      const CountKey key{words.number(), words.number(), words.bytes()};
+      const DailyCountKey key{words.number(), words.number(), words.bytes()};
       block.counts[key] = words.number();
-      all.purged[key.day] = words.number();
+      all.purged_by_day[key.day] = words.number();
     }
     all.blocks.push_back(std::move(block));
   }
-  if (!words.is_valid() || all.blocks.empty() || all.blocks.back().last != kLastRank) return {};
+  if (!words.is_valid() || all.blocks.empty() || all.blocks.back().last_rank != kLastRank) return {};
   return all;
 }
 
-std::string CountBlocks::to_note() const {
+std::string BlockRollupState::to_note() const {
   std::string note;
   const auto put = [&](std::initializer_list<std::int64_t> numbers) {
     for (const std::int64_t number : numbers) append_number_word(note, number);
@@ -84,13 +85,13 @@ std::string CountBlocks::to_note() const {
   put({static_cast<std::int64_t>(daily_counts_hash), audit_started_micros, last_audited_rank, random_ids_until_micros});
   std::int64_t rows = 0;
   for (const CountBlock& block : blocks) {
-    rows += block.rows;
-    put({block.last, block.rows, block.unfinished, static_cast<std::int64_t>(block.unfinished_hash),
+    rows += block.row_count;
+    put({block.last_rank, block.row_count, block.unfinished_count, static_cast<std::int64_t>(block.unfinished_hash),
          std::ssize(block.counts)});
     for (const auto& [key, count] : block.counts) {
       put({key.day, key.status});
-      append_hex_word(note, key.type);
-      put({count, purged.contains(key.day) ? purged.at(key.day) : 0});
+      append_hex_word(note, key.event_type);
+      put({count, purged_by_day.contains(key.day) ? purged_by_day.at(key.day) : 0});
     }
   }
   return rows < kMinRowsForMetadata ? "" : note + checksum_of_blocks(note);
@@ -98,10 +99,10 @@ std::string CountBlocks::to_note() const {
 
 void merge_blocks(std::vector<CountBlock>& blocks) {
   while (blocks.size() > kMaxCountBlocks) {
-    const auto first = blocks.begin() + static_cast<std::ptrdiff_t>(cheapest_merge(blocks));
+    const auto first = blocks.begin() + static_cast<std::ptrdiff_t>(cheapest_merge_index(blocks));
     CountBlock& second = first[1];
-    second.rows += first->rows;
-    second.unfinished += first->unfinished;
+    second.row_count += first->row_count;
+    second.unfinished_count += first->unfinished_count;
     second.unfinished_hash += first->unfinished_hash;
     for (const auto& [key, count] : first->counts) second.counts[key] += count;
     blocks.erase(first);

@@ -28,7 +28,7 @@ namespace waybill::backends {
 class RemovableRowFinder {
  public:
   /// Removes at most the given number of events within the scope, and returns how many it removed.
-  using Remove = std::function<std::size_t(const RemovalScope&, std::size_t)>;
+  using RemoveBatch = std::function<std::size_t(const RemovalScope&, std::size_t)>;
 
   RemovableRowFinder(OpenStore& store, IEventRepository& repository) : store_(store), repository_(repository) {}
 
@@ -37,22 +37,22 @@ class RemovableRowFinder {
   /// Calls `remove` for the next batch of at most `limit` due rows, and returns how many were removed, or 0 at the end
   /// of the walk. Begins a new walk if `removal` or `before` differs from the last call.
   [[nodiscard]] std::size_t remove_next_batch(Removal removal, Timestamp before, std::size_t limit,
-                                              const Remove& remove);
+                                              const RemoveBatch& remove);
   /// Implements IOverdueRows::sample_overdue(). It overwrites the state of a walk, so use a separate object for it.
-  [[nodiscard]] std::size_t sample(Removal removal, Timestamp before, std::size_t rows);
+  [[nodiscard]] std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows);
 
  private:
-  /// The keys after the previous range's `last`, up to and including this one's. The last range has no upper bound.
+  /// The keys after the previous range's `last_key`, up to and including this one's. The last range has no upper bound.
   struct FinishTimeRange {
-    KeyBound last{};
-    std::int64_t rows{0};
-    Timestamp oldest{Timestamp::min()};  ///< No row here finished earlier. Timestamp::min() means unknown.
+    KeyBound last_key{};
+    std::int64_t row_count{0};
+    Timestamp oldest_finish_time{Timestamp::min()};  ///< No row here finished earlier. Timestamp::min() means unknown.
   };
   /// The result of reading the keys and finish times of consecutive rows with one statement.
   struct Page {
     FinishTimeRange remaining_range{};  ///< The page as it will be without its due rows.
-    std::vector<KeyBound> due{};
-    Timestamp oldest_due{Timestamp::max()};
+    std::vector<KeyBound> due_keys{};
+    Timestamp oldest_due_finish_time{Timestamp::max()};
     bool is_full{false};
   };
 
@@ -62,9 +62,9 @@ class RemovableRowFinder {
   [[nodiscard]] Duration longest_delay() const {
     return (std::max(walk_started_at_, finished_before_) - finished_before_) / 10;
   }
-  void begin(Removal removal, Timestamp before);
-  void load();
-  void save();
+  void begin_walk(Removal removal, Timestamp before);
+  void load_ranges();
+  void save_ranges();
   [[nodiscard]] Page read_page(const KeyBounds& keys, std::int64_t size = kMaintenancePageRows);
   [[nodiscard]] std::size_t count_due_after(const KeyBound& after, std::size_t rows);
   [[nodiscard]] bool can_remove(const RemovalScope& scope);
@@ -92,9 +92,9 @@ class RemovableRowFinder {
   // The window is the run of pages that was read last, from ranges_[window_begin_] to ranges_[next_range_index_ - 1].
   // Its due rows are removed in batches.
   std::size_t window_begin_{0};
-  Timestamp oldest_due_{};
+  Timestamp oldest_due_finish_time_{};
   std::vector<KeyBound> unbatched_due_keys_{};  ///< The due keys of the window that are not in a batch yet.
-  KeyBounds batch_{};
+  KeyBounds batch_keys_{};
   std::size_t rows_left_in_batch_{0};  ///< How many due rows of the current batch are still to be removed.
 };
 

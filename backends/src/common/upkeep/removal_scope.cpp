@@ -27,20 +27,21 @@ void add_key_bound(const Table& table, Statement& statement, const KeyValue& key
 class RangeConditions {
  public:
   RangeConditions(const KeyRangeQuery& search, const KeyBounds& keys, bool is_numbered)
-      : key_(search.key), uses_numbered_parameters_(is_numbered) {
+      : key_columns_(search.key_columns), uses_numbered_parameters_(is_numbered) {
     const bool by_rows = search.statements.driver().dialect->traits().seeks_row_values;
     // PostgreSQL may end a scan only by the first column of a row value, so columns that are equal stand apart.
     const std::size_t columns = by_rows ? std::min(keys.after.size(), keys.last.size()) : 0;
     for (; equal_column_count_ + 1 < columns && keys.after[equal_column_count_] == keys.last[equal_column_count_];
          ++equal_column_count_)
-      compare(" AND ", equal_column_count_, " = ", keys.last);
+      add_comparison(" AND ", equal_column_count_, " = ", keys.last);
     for (const KeyBound* bound : {&keys.after, &keys.last})
-      if (!bound->empty()) by_rows ? add_row(*bound, bound == &keys.last) : add_columns(*bound, bound == &keys.last);
+      if (!bound->empty())
+        by_rows ? add_row_value_bound(*bound, bound == &keys.last) : add_expanded_bound(*bound, bound == &keys.last);
   }
 
   [[nodiscard]] const std::string& text() const { return text_; }
   [[nodiscard]] const std::vector<const KeyValue*>& values() const { return values_; }
-  [[nodiscard]] std::size_t equal_columns() const { return equal_column_count_; }
+  [[nodiscard]] std::size_t equal_column_count() const { return equal_column_count_; }
 
  private:
   void add_placeholder(const KeyValue& value) {
@@ -48,32 +49,32 @@ class RangeConditions {
     if (uses_numbered_parameters_) text_ += std::to_string(3 + values_.size());
     values_.push_back(&value);
   }
-  void compare(const char* before, std::size_t column, const char* comparison, const KeyBound& bound) {
-    text_.append(before).append(key_[column]).append(comparison);
+  void add_comparison(const char* before, std::size_t column, const char* comparison, const KeyBound& bound) {
+    text_.append(before).append(key_columns_[column]).append(comparison);
     add_placeholder(bound[column]);
   }
   /// Adds `(a, b) > (?, ?)`.
-  void add_row(const KeyBound& bound, bool is_last) {
-    for (std::size_t at = equal_column_count_; at < key_.size(); ++at)
-      text_.append(at == equal_column_count_ ? " AND (" : ", ").append(key_[at]);
+  void add_row_value_bound(const KeyBound& bound, bool is_last) {
+    for (std::size_t at = equal_column_count_; at < key_columns_.size(); ++at)
+      text_.append(at == equal_column_count_ ? " AND (" : ", ").append(key_columns_[at]);
     text_ += is_last ? ") <= (" : ") > (";
-    for (std::size_t at = equal_column_count_; at < key_.size(); ++at) {
+    for (std::size_t at = equal_column_count_; at < key_columns_.size(); ++at) {
       add_placeholder(bound[at]);
-      text_ += at + 1 < key_.size() ? ", " : ")";
+      text_ += at + 1 < key_columns_.size() ? ", " : ")";
     }
   }
   /// Adds `(a > ? OR a = ? AND (b > ?))`.
-  void add_columns(const KeyBound& bound, bool is_last) {
-    const std::size_t innermost = key_.size() - 1;
+  void add_expanded_bound(const KeyBound& bound, bool is_last) {
+    const std::size_t innermost = key_columns_.size() - 1;
     for (std::size_t at = 0; at < innermost; ++at) {
-      compare(" AND (", at, is_last ? " < " : " > ", bound);
-      compare(" OR ", at, " = ", bound);
+      add_comparison(" AND (", at, is_last ? " < " : " > ", bound);
+      add_comparison(" OR ", at, " = ", bound);
     }
-    compare(" AND (", innermost, is_last ? " <= " : " > ", bound);
-    text_.append(key_.size(), ')');
+    add_comparison(" AND (", innermost, is_last ? " <= " : " > ", bound);
+    text_.append(key_columns_.size(), ')');
   }
 
-  const std::vector<std::string>& key_;
+  const std::vector<std::string>& key_columns_;
   bool uses_numbered_parameters_;
   std::size_t equal_column_count_{0};
   std::string text_;
@@ -92,9 +93,9 @@ Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search,
   // Statements caches by the query's text before replacements, so `form` must differ for each shape of the conditions.
   // They go into the placeholder {unowed}, at the end of the WHERE clause.
   const std::size_t form = (search.not_needed_condition.empty() ? 0U : 1U) | (keys.after.empty() ? 0U : 2U) |
-                           (keys.last.empty() ? 0U : 4U) | (range.equal_columns() << 3U);
+                           (keys.last.empty() ? 0U : 4U) | (range.equal_column_count() << 3U);
   Statement& query =
-      search.statements.get(search.text, kMainTable, {{"unowed", conditions}, {"table", kMainTable}}, form);
+      search.statements.get(search.sql, kMainTable, {{"unowed", conditions}, {"table", kMainTable}}, form);
   if (before) query.add(*before);
   if (is_numbered) query.add(limit);
   for (const KeyValue* value : range.values()) add_key_bound(table, query, *value);

@@ -34,10 +34,10 @@ struct RemovalScope {
 /// the range. Its parameters are the time `before`, if one is given, and then a limit.
 struct KeyRangeQuery {
   Statements& statements;
-  std::string_view text;
+  std::string_view sql;
   std::string not_needed_condition{};  ///< The condition that no subscription still needs the event, or empty. See
-                                       ///< get_unless_still_needed().
-  std::vector<std::string> key{"id"};  ///< The key's columns, as the query must name them.
+                                       ///< get_with_unneeded_condition().
+  std::vector<std::string> key_columns{"id"};  ///< The key's columns, as the query must name them.
 };
 
 /// Returns the query for the rows of `keys`, with all its parameters. `keys` must outlive the reading of its rows.

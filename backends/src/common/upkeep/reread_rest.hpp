@@ -16,7 +16,7 @@ namespace waybill::backends {
 class RereadThrottle {
  public:
   /// Starts the pause after a search that has read `unchanged_rows`. The pause lasts at most `longest`.
-  void begin(Timestamp now, std::int64_t unchanged_rows, Duration longest) {
+  void start_pause(Timestamp now, std::int64_t unchanged_rows, Duration longest) {
     paused_since_ = now;
     paused_until_ =
         now + std::min(kPausePerRow * std::max<std::int64_t>(unchanged_rows - kRowsWithoutPause, 0), longest);

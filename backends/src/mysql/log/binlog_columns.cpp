@@ -62,10 +62,10 @@ bool columns_match_table_map(const ColumnDefinitions& columns, const TableMap& m
   const auto is_hidden = [](const ColumnLayout& one) {
     return one.type == BinlogColumnType::big || one.type == BinlogColumnType::timestamp;
   };
-  if (columns.empty() || columns.size() > map.images.size()) return false;
-  const auto visible_end = map.images.begin() + static_cast<std::ptrdiff_t>(columns.size());
-  return std::equal(map.images.begin(), visible_end, columns.begin(), type_matches_log) &&
-         std::all_of(visible_end, map.images.end(), is_hidden);
+  if (columns.empty() || columns.size() > map.column_layouts.size()) return false;
+  const auto visible_end = map.column_layouts.begin() + static_cast<std::ptrdiff_t>(columns.size());
+  return std::equal(map.column_layouts.begin(), visible_end, columns.begin(), type_matches_log) &&
+         std::all_of(visible_end, map.column_layouts.end(), is_hidden);
 }
 
 /// Returns a name for each column of the table map, or an empty one where none is known. It takes the first of these
@@ -80,16 +80,17 @@ std::vector<std::string> column_names_for_table_map(const TableMap& map, const l
                                                     const std::vector<std::string>& configured_names,
                                                     const std::function<bool()>& moves_later) {
   const ColumnDefinitions& before = shape.columns;
-  const std::size_t count = map.images.size();
+  const std::size_t count = map.column_layouts.size();
   const auto first_names = [&](const ColumnDefinitions& columns) {
     std::vector<std::string> names(count);
     for (std::size_t at = 0; at < std::min(count, columns.size()); ++at) names[at] = columns[at].name;
     return names;
   };
-  if (!map.names.empty()) return map.names;
+  if (!map.column_names.empty()) return map.column_names;
   const auto stays = [](const logs::Column& a, const logs::Column& b) { return a.name.empty() || a.name == b.name; };
-  const bool is_retyped = shape.may_be_altered && !before.empty() && !before.back().name.empty();
-  if (!shape.may_be_moved && before.size() == count && (is_retyped || columns_match_table_map(before, map)))
+  const bool is_retyped = shape.may_have_changed_columns && !before.empty() && !before.back().name.empty();
+  if (!shape.may_have_reordered_columns && before.size() == count &&
+      (is_retyped || columns_match_table_map(before, map)))
     return first_names(before);
   const bool fits_now = count <= now.columns.size() || columns_match_table_map(now.columns, map);
   // If the earlier columns are still the table's first ones, no ALTER since has moved them.
@@ -124,9 +125,9 @@ std::vector<logs::Column> columns_for_table_map(const TableMap& map, const logs:
   before.columns = shape.columns;
   ColumnDefinitions columns;
   for (const std::string& name : column_names_for_table_map(map, shape, now, configured_names, moves_later)) {
-    const ColumnLayout& image = map.images[columns.size()];
+    const ColumnLayout& image = map.column_layouts[columns.size()];
     std::array<const logs::Column*, 2> known{before.column(name), now.column(name)};
-    if (shape.may_be_altered) std::swap(known[0], known[1]);
+    if (shape.may_have_changed_columns) std::swap(known[0], known[1]);
     const auto* const found = std::find_if(
         known.begin(), known.end(), [&](const auto* one) { return one != nullptr && type_matches_log(image, *one); });
     columns.push_back(found != known.end()

@@ -113,15 +113,16 @@ TableMap read_table_map(ByteReader body) {
   TableMap map;
   const std::string_view types = body.bytes(read_length_encoded_integer(body));
   ByteReader metadata(body.bytes(read_length_encoded_integer(body)));
-  for (const char type : types) map.images.push_back(read_column_layout(static_cast<std::uint8_t>(type), metadata));
+  for (const char type : types)
+    map.column_layouts.push_back(read_column_layout(static_cast<std::uint8_t>(type), metadata));
   body.bytes((types.size() + 7) / 8);
   while (!body.empty()) {
     const std::uint8_t kind = body.byte();
     ByteReader field(body.bytes(read_length_encoded_integer(body)));
     while (kind == kColumnNames && !field.empty())
-      map.names.emplace_back(field.bytes(read_length_encoded_integer(field)));
+      map.column_names.emplace_back(field.bytes(read_length_encoded_integer(field)));
   }
-  if (map.names.size() != types.size()) map.names.clear();
+  if (map.column_names.size() != types.size()) map.column_names.clear();
   return map;
 }
 
@@ -137,13 +138,13 @@ RowImages::RowImages(EventType type, std::string_view body, std::span<const Colu
   if (read_length_encoded_integer(unread_bytes_) != images.size())
     logs::throw_corrupt_log_message("rows have other columns than their table");
   present_columns_bitmap_ = unread_bytes_.bytes((images.size() + 7) / 8);
-  for (std::size_t column = 0; column < images.size(); ++column) present_column_count_ += has(column) ? 1U : 0U;
+  for (std::size_t column = 0; column < images.size(); ++column) present_column_count_ += has_column(column) ? 1U : 0U;
   if (present_column_count_ == 0 && !unread_bytes_.empty()) logs::throw_corrupt_log_message("a row has no column");
   if (type >= compressed_write_rows_v1)
     unread_bytes_ = ByteReader(uncompressed_ = uncompressed_event(unread_bytes_.rest()));
 }
 
-bool RowImages::has(std::size_t column) const { return is_bit_set(present_columns_bitmap_, column); }
+bool RowImages::has_column(std::size_t column) const { return is_bit_set(present_columns_bitmap_, column); }
 
 // A row begins with a bitmap of its NULLs, which has a bit only for each logged column. The other values follow.
 bool RowImages::next(std::vector<std::optional<std::string_view>>& values) {
@@ -151,7 +152,7 @@ bool RowImages::next(std::vector<std::optional<std::string_view>>& values) {
   const std::string_view nulls = unread_bytes_.bytes((present_column_count_ + 7) / 8);
   values.assign(column_layouts_.size(), std::nullopt);
   for (std::size_t column = 0, present = 0; column < column_layouts_.size(); ++column) {
-    if (!has(column) || is_bit_set(nulls, present++)) continue;
+    if (!has_column(column) || is_bit_set(nulls, present++)) continue;
     const ColumnLayout& image = column_layouts_[column];
     values[column] =
         unread_bytes_.bytes(image.has_length_prefix ? unread_bytes_.little_endian(image.size) : image.size);

@@ -41,11 +41,11 @@ enum class EventType : std::uint8_t {
 struct EventHeader {
   static constexpr std::size_t kSize = 19;
 
-  std::uint32_t seconds;
+  std::uint32_t unix_seconds;
   EventType type;
   std::uint32_t server_id;
   std::uint32_t size;
-  std::uint32_t end;  ///< The offset of the next event in the file, or 0 if this one is in none.
+  std::uint32_t next_event_offset;  ///< The offset of the next event in the file, or 0 if this one is in none.
   std::uint16_t flags;
 
   [[nodiscard]] static EventHeader of(std::string_view event);
@@ -66,8 +66,8 @@ struct TableMapName {
 
 /// The event that describes a table before its rows. `images` says how each column's values are stored in a row.
 struct TableMap {
-  std::vector<ColumnLayout> images{};
-  std::vector<std::string> names{};  ///< The log has them only with binlog_row_metadata=FULL.
+  std::vector<ColumnLayout> column_layouts{};
+  std::vector<std::string> column_names{};  ///< The log has them only with binlog_row_metadata=FULL.
 };
 /// Reads what follows the part of a table map's body that read_table_name() has consumed.
 [[nodiscard]] TableMap read_table_map(ByteReader body);
@@ -75,11 +75,11 @@ struct TableMap {
 /// The rows that one event inserts or deletes.
 class RowImages {
  public:
-  /// The body must outlive this object. `images` is TableMap::images of the table map that precedes the event.
+  /// The body must outlive this object. `images` is TableMap::column_layouts of the table map that precedes the event.
   RowImages(EventType type, std::string_view body, std::span<const ColumnLayout> images);
 
   /// Returns false for a column that binlog_row_image has left out. Its values read as NULL.
-  [[nodiscard]] bool has(std::size_t column) const;
+  [[nodiscard]] bool has_column(std::size_t column) const;
   /// Reads the next row's values for ColumnValueFormatter::text(). Returns false at the end.
   [[nodiscard]] bool next(std::vector<std::optional<std::string_view>>& values);
 

@@ -32,8 +32,8 @@ class BinlogScanner final : BinlogParser::Handler {
  public:
   BinlogScanner(const MysqlOptions& login, const BinlogStartPosition& from, const FollowedTable& table,
                 BinlogPosition end, BinlogHistory::DeleteHandlers delete_handlers = {})
-      : stream_(login, from.asked()),
-        parser_(*this, table, from.place, std::move(end)),
+      : stream_(login, from.position_to_request()),
+        parser_(*this, table, from.position, std::move(end)),
         delete_handlers_(std::move(delete_handlers)) {}
 
   /// Returns false at the end.
@@ -41,7 +41,7 @@ class BinlogScanner final : BinlogParser::Handler {
     if (!parser_.has_caught_up()) (void)parser_.advance(kEventWait);
     return !parser_.has_caught_up();
   }
-  [[nodiscard]] const BinlogPosition& place() const { return parser_.place(); }
+  [[nodiscard]] const BinlogPosition& resume_position() const { return parser_.resume_position(); }
   [[nodiscard]] bool has_seen_column_reorder() const noexcept { return has_seen_column_reorder_; }
 
  private:
@@ -73,7 +73,7 @@ bool is_insert_into(const FollowedTable& table, std::string_view type, std::stri
   if (type != "Table_map") return type.starts_with("Write_rows") && ids.contains(id);
   std::string_view name = detail::trim(info, "()");
   const std::string_view database = detail::cut_word(name, '.');
-  table.is(database, name) ? void(ids.insert(id)) : void(ids.erase(id));
+  table.matches(database, name) ? void(ids.insert(id)) : void(ids.erase(id));
   return false;
 }
 
@@ -85,16 +85,16 @@ DumpEndReason dump_end_reason_of(const ServerError& error) {
     return text.find(words) != std::string_view::npos;
   };
   if (error.number() != kFatalLogError) return DumpEndReason::other;
-  if (says("anonymous transaction")) return DumpEndReason::anonymous;
+  if (says("anonymous transaction")) return DumpEndReason::anonymous_transaction;
   if (says("not in the master's binlog") || says("more GTIDs than")) return DumpEndReason::unknown_position;
   const bool is_gone = says("purged") || says("Could not find first log") || says("position > file size") ||
                        says("Could not find GTID state");
   return is_gone ? DumpEndReason::purged : DumpEndReason::other;
 }
 
-BinlogPosition BinlogStartPosition::asked() const {
-  BinlogPosition wanted = place;
-  wanted.has_gtids = place.has_gtids && !by_file;
+BinlogPosition BinlogStartPosition::position_to_request() const {
+  BinlogPosition wanted = position;
+  wanted.has_gtids = position.has_gtids && !by_file;
   return wanted;
 }
 
@@ -104,9 +104,10 @@ BinlogPosition BinlogStartPosition::asked() const {
 FileMatch match_position_by_file(const logs::LogPosition& position, const BinlogPosition& place,
                                  const BinlogServerQueries& server) {
   // MariaDB has no server UUID, and a position of version 0.2 does not identify a MariaDB server at all.
-  const bool is_unnamed = server.uuid.empty() && position.node.empty();
+  const bool is_unnamed = server.uuid.empty() && position.server_instance.empty();
   const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
-  const bool has_its_id = position.server == server.uuid && (is_unnamed || id_in(position.node) == id_in(server.node));
+  const bool has_its_id =
+      position.server_identity == server.uuid && (is_unnamed || id_in(position.server_instance) == id_in(server.node));
   if (!has_its_id || place.offset == 0) return FileMatch::needs_gtids;
 
   const std::vector<BinlogServer::File> files = server.files();
@@ -115,18 +116,18 @@ FileMatch match_position_by_file(const logs::LogPosition& position, const Binlog
       (place.file_created_unix_seconds == 0 ||
        place.file_created_unix_seconds == server.file_creation_time(file->name)) &&
       (!place.has_gtids || server.has_executed(place.gtids)))
-    return FileMatch::fits;
+    return FileMatch::matches;
   const bool is_purged = binlog_base_name(place.file) != binlog_base_name(files.front().name) ||
                          is_earlier_binlog_file(place.file, files.front().name);
   if (place.has_gtids && (is_purged || is_unnamed)) return FileMatch::needs_gtids;
-  return is_purged ? FileMatch::fits : FileMatch::diverged;
+  return is_purged ? FileMatch::matches : FileMatch::diverged;
 }
 
-BinlogHistory::PositionMatch BinlogHistory::fit(const logs::LogPosition& position) {
-  PositionMatch fit{{BinlogPosition::parse(position.at)}};
-  BinlogPosition& place = fit.start.place;
+BinlogHistory::PositionMatch BinlogHistory::match_position(const logs::LogPosition& position) {
+  PositionMatch fit{{BinlogPosition::parse(position.log_coordinate)}};
+  BinlogPosition& place = fit.start.position;
   place.has_gtids = place.has_gtids && server_.has_gtids();
-  fit.is_same_server = position.server == server_.uuid() && position.node == server_.node();
+  fit.is_same_server = position.server_identity == server_.uuid() && position.server_instance == server_.node();
   const FileMatch by_file =
       match_position_by_file(position, place,
                              {server_.uuid(), server_.node(), [&] { return server_.files(); },
@@ -143,17 +144,18 @@ BinlogHistory::PositionMatch BinlogHistory::fit(const logs::LogPosition& positio
 // of whether the server accepts the GTIDs.
 BinlogHistory::PositionMatch BinlogHistory::match_position_by_gtids(const logs::LogPosition& position,
                                                                     PositionMatch fit) {
-  GtidSet& gtids = fit.start.place.gtids;
+  GtidSet& gtids = fit.start.position.gtids;
   fit.start.by_file = false;
-  fit.start.place.offset = 0;  // It may be of another server's file.
-  if (!fit.start.place.has_gtids) {
+  fit.start.position.offset = 0;  // It may be of another server's file.
+  if (!fit.start.position.has_gtids) {
     fit.mismatch_reason = "it is of another server, and without GTIDs";
-  } else if (position.server != server_.uuid()) {
+  } else if (position.server_identity != server_.uuid()) {
     const GtidSet executed = server_.log_end().gtids;
     if (!gtids.shares_source_with(executed))
       fit.mismatch_reason = "it is of a server that has no transaction in common with this one";
     if (!fit.mismatch_reason.empty()) return fit;
-    fit.lacks_last_primarys_gtids = gtids.has_source(position.server) && !executed.has_source(position.server);
+    fit.lacks_last_primarys_gtids =
+        gtids.has_source(position.server_identity) && !executed.has_source(position.server_identity);
     const std::string unexecuted_gtids = server_.unexecuted_gtids(gtids);
     fit.lacks_commits = !unexecuted_gtids.empty();
     // A writable server that lacks some transactions may use their GTIDs again, so they must not count as read.
@@ -161,13 +163,13 @@ BinlogHistory::PositionMatch BinlogHistory::match_position_by_gtids(const logs::
     if (!server_.is_read_only()) gtids = shared;
     // If the log still has a transaction that was read, all purged ones lie before the position. They are added to the
     // set, because the server refuses a reader that lacks any of them. Subtracting "" only merges the two lists.
-    const std::string purged = server_.purged();
+    const std::string purged = server_.purged_gtids();
     if (!server_.subtract_gtids(shared.text(), purged).text().empty())
       gtids = server_.subtract_gtids(gtids.text() + "," + purged, "");
   }
   try {
     if (fit.mismatch_reason.empty())
-      for (BinlogStream stream(login_, fit.start.asked()); !stream.next(kEventWait);) continue;
+      for (BinlogStream stream(login_, fit.start.position_to_request()); !stream.next(kEventWait);) continue;
   } catch (const ServerError& error) {
     if (dump_end_reason_of(error) == DumpEndReason::other) throw;
     if (dump_end_reason_of(error) == DumpEndReason::unknown_position)
@@ -179,7 +181,7 @@ BinlogHistory::PositionMatch BinlogHistory::match_position_by_gtids(const logs::
 std::uint32_t BinlogHistory::file_creation_time(const std::string& file) {
   for (BinlogStream stream(login_, {file, kFirstEventOffset});;)
     if (const auto event = stream.next(kEventWait); event && EventHeader::of(*event).type == EventType::format)
-      return EventHeader::of(*event).seconds;
+      return EventHeader::of(*event).unix_seconds;
 }
 
 BinlogPosition BinlogHistory::start_of_file(const std::string& file) {
@@ -206,7 +208,7 @@ std::optional<BinlogPosition> BinlogHistory::first_file_after(const BinlogPositi
 
 // `place` is the argument of --seek: `end`, a time, FILE:OFFSET or a set of GTIDs. A time gives the start of the last
 // file that was created before it, and an offset within a transaction gives the start of that transaction.
-BinlogStartPosition BinlogHistory::seek(const std::string& place) {
+BinlogStartPosition BinlogHistory::resolve_seek_target(const std::string& place) {
   if (place == "end") return {with_file_start_time(server_.log_end())};
   const std::vector<BinlogServer::File> files = server_.files();
   if (const std::optional<Timestamp> time = parse_time(place)) {
@@ -227,10 +229,10 @@ BinlogStartPosition BinlogHistory::seek(const std::string& place) {
     // Only reading the file tells its GTIDs up to there, and where the transaction at that offset begins.
     BinlogStartPosition found{start_of_file(name)};
     BinlogScanner scanner(login_, found, {}, server_.log_end());
-    for (bool has_more = true; has_more && found.place.offset < *offset;) {
+    for (bool has_more = true; has_more && found.position.offset < *offset;) {
       has_more = scanner.advance();
-      if (scanner.place().file != name || scanner.place().offset > *offset) break;
-      found.place = scanner.place();
+      if (scanner.resume_position().file != name || scanner.resume_position().offset > *offset) break;
+      found.position = scanner.resume_position();
     }
     return found;
   }
@@ -240,7 +242,7 @@ BinlogStartPosition BinlogHistory::seek(const std::string& place) {
     throw ConfigError("'" + place + "' is no place in this log; give " + (server_.has_gtids() ? "GTIDs, " : "") +
                       "FILE:OFFSET, a time, end or table");
   const BinlogStartPosition start{{.has_gtids = true, .gtids = gtids}, false};
-  for (BinlogStream stream(login_, start.asked()); !stream.next(kEventWait);) continue;
+  for (BinlogStream stream(login_, start.position_to_request()); !stream.next(kEventWait);) continue;
   return start;
 }
 
@@ -273,7 +275,7 @@ BinlogPosition BinlogHistory::read_deletes(const BinlogStartPosition& from, cons
                                            DeleteHandlers delete_handlers) {
   BinlogScanner scanner(login_, from, table, server_.log_end(), std::move(delete_handlers));
   while (scanner.advance()) continue;
-  return scanner.place();
+  return scanner.resume_position();
 }
 
 bool BinlogHistory::has_later_column_reorder(const BinlogStartPosition& from, const FollowedTable& table) {

@@ -13,16 +13,16 @@
 namespace waybill::mysql {
 
 /// Why the server has ended a binlog dump. It uses error 1236 for all these reasons, so only its text tells them apart.
-enum class DumpEndReason { other, purged, unknown_position, anonymous };
+enum class DumpEndReason { other, purged, unknown_position, anonymous_transaction };
 [[nodiscard]] DumpEndReason dump_end_reason_of(const ServerError& error);
 
 /// The place from which to request the log. The file and the offset are valid only on the server that wrote them.
 struct BinlogStartPosition {
-  BinlogPosition place{};
+  BinlogPosition position{};
   bool by_file{true};
 
   /// Returns the place for BinlogStream, which requests the log by GTIDs only if `has_gtids` is set.
-  [[nodiscard]] BinlogPosition asked() const;
+  [[nodiscard]] BinlogPosition position_to_request() const;
 };
 
 /// What the comparison of a position with a server's files needs to know. Each function asks the server.
@@ -37,7 +37,7 @@ struct BinlogServerQueries {
 
 /// The result of comparing a position with the server's files.
 enum class FileMatch {
-  fits,         ///< The reader may ask for the file and the offset. The server tells if they are purged.
+  matches,      ///< The reader may ask for the file and the offset. The server tells if they are purged.
   needs_gtids,  ///< The files say nothing of this position.
   diverged,     ///< The log is not the one that was read, as after a restore or a reset.
 };
@@ -62,7 +62,7 @@ class BinlogHistory {
   BinlogHistory(const MysqlOptions& login, BinlogServer& server) : login_(login), server_(server) {}
 
   /// Compares a saved position with this server's log, by files if possible and otherwise by GTIDs.
-  [[nodiscard]] PositionMatch fit(const logs::LogPosition& position);
+  [[nodiscard]] PositionMatch match_position(const logs::LogPosition& position);
   [[nodiscard]] BinlogPosition log_start() { return start_of_file(server_.files().front().name); }
   /// Returns the end of the log with the time at which its file was begun.
   [[nodiscard]] BinlogPosition with_file_start_time(BinlogPosition end);
@@ -70,7 +70,7 @@ class BinlogHistory {
   [[nodiscard]] std::optional<BinlogPosition> first_file_after(const BinlogPosition& place);
   /// Resolves the argument of --seek: `end`, a time, FILE:OFFSET or a set of GTIDs. For a time it returns the start of
   /// the file that was being written then. Throws ConfigError if the text names no place in this log.
-  [[nodiscard]] BinlogStartPosition seek(const std::string& place);
+  [[nodiscard]] BinlogStartPosition resolve_seek_target(const std::string& place);
   /// Returns the place after the transactions without GTIDs that follow `from`, which a server with gtid_mode=ON
   /// refuses to send. Throws with advice if they insert into the table, since skipping them would lose events.
   [[nodiscard]] BinlogPosition skip_anonymous_transactions(const BinlogPosition& from, const FollowedTable& table);

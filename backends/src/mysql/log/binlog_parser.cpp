@@ -83,7 +83,7 @@ void BinlogParser::handle_event_from_server(std::string_view event) {
     logs::throw_corrupt_log_message("an event is cut");
   if (header.type == EventType::format) {
     has_checksums_ = event[event.size() - kChecksumBytes - 1] == 1;
-    committed_position_.file_created_unix_seconds = header.seconds;
+    committed_position_.file_created_unix_seconds = header.unix_seconds;
   } else if (has_checksums_) {
     event.remove_suffix(kChecksumBytes);
   }
@@ -96,9 +96,10 @@ void BinlogParser::handle_event_from_server(std::string_view event) {
     if (committed_position_.file != body.rest()) committed_position_.file_created_unix_seconds = 0;
     committed_position_.file = body.rest();
     has_offset_overflowed_ = false;
-  } else if (header.end != 0 && header.type != EventType::format) {
-    has_offset_overflowed_ = has_offset_overflowed_ || (open_transaction_ && header.end < last_event_end_offset_);
-    last_event_end_offset_ = header.end;
+  } else if (header.next_event_offset != 0 && header.type != EventType::format) {
+    has_offset_overflowed_ =
+        has_offset_overflowed_ || (open_transaction_ && header.next_event_offset < last_event_end_offset_);
+    last_event_end_offset_ = header.next_event_offset;
   }
   has_reached_end_ = has_reached_end_ || is_at_end();
   header.type == EventType::transaction_payload ? void(compressed_transaction_.emplace(body.rest()))
@@ -110,7 +111,8 @@ void BinlogParser::handle_event(std::string_view event) {
   const EventHeader header = EventHeader::of(event);
   const EventType type = header.type;
   ByteReader body(event.substr(EventHeader::kSize));
-  if (type == gtid || type == anonymous_gtid || type == tagged_gtid || type == mariadb_gtid) return begin(header, body);
+  if (type == gtid || type == anonymous_gtid || type == tagged_gtid || type == mariadb_gtid)
+    return begin_transaction(header, body);
   if (type == incident) {
     // The server logs an incident when it has failed to log some changes, which may have been inserts.
     handler_.on_table_statement({StatementEffect::inserts}, "an incident in " + committed_position_.file, {});
@@ -142,11 +144,11 @@ void BinlogParser::handle_event(std::string_view event) {
 }
 
 void BinlogParser::handle_table_map_event(std::string_view event, const TableMapName& name) {
-  MappedTable& mapped = mapped_tables_[name.id] = {table_.is(name.database, name.table)};
+  MappedTable& mapped = mapped_tables_[name.id] = {table_.matches(name.database, name.table)};
   if (mapped.is_followed) return buffer_until_commit(event);
-  if (table_.renamed.empty()) return;
-  const auto found = table_.renamed.find(table_.qualified_table_name(name.database, name.table));
-  if (found != table_.renamed.end()) mapped.former_name_in_pattern = found->second;
+  if (table_.former_names_by_current.empty()) return;
+  const auto found = table_.former_names_by_current.find(table_.qualified_table_name(name.database, name.table));
+  if (found != table_.former_names_by_current.end()) mapped.former_name_in_pattern = found->second;
 }
 
 void BinlogParser::handle_insert_event(std::string_view event, std::uint64_t table_id) {
@@ -159,12 +161,12 @@ void BinlogParser::handle_insert_event(std::string_view event, std::uint64_t tab
 
 // Opens a transaction at its GTID event. MariaDB logs no BEGIN, and flags a transaction of a single statement as
 // "standalone" instead.
-void BinlogParser::begin(const EventHeader& header, ByteReader body) {
+void BinlogParser::begin_transaction(const EventHeader& header, ByteReader body) {
   if (open_transaction_ && open_transaction_->rows.size() > 0)
     logs::throw_corrupt_log_message(transaction_name() + " has rows, and no end");
   Transaction& next = open_transaction_.emplace(Transaction{});
   mapped_tables_.clear();
-  next.time = Timestamp{std::chrono::seconds{header.seconds}};
+  next.time = Timestamp{std::chrono::seconds{header.unix_seconds}};
   if (header.type == EventType::tagged_gtid) {
     next.gtid = Gtid::read_tagged_event(body);
   } else if (header.type == EventType::mariadb_gtid) {
@@ -224,7 +226,8 @@ void BinlogParser::handle_query_event(EventType type, ByteReader body) {
       handler_.on_opaque_write(writes_and_calls_in(database, sql), transaction_name());
     else
       handler_.on_other_statement();
-    for (const FollowedTable::Change& one : table_.follow_renames(database, sql)) handler_.on_table_name_change(one);
+    for (const FollowedTable::NameChange& one : table_.follow_renames(database, sql))
+      handler_.on_table_name_change(one);
     if (!open.has_begin) end_transaction();
   }
 }

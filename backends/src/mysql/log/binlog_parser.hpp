@@ -38,7 +38,7 @@ class BinlogParser {
     virtual void on_opaque_write(const std::set<WriteOrCall>& /*actions*/, const std::string& /*transaction*/) {}
     /// Is called for the other statements, any of which may have changed a trigger, a routine, a view or a privilege.
     virtual void on_other_statement() {}
-    virtual void on_table_name_change(const FollowedTable::Change& /*change*/) {}
+    virtual void on_table_name_change(const FollowedTable::NameChange& /*change*/) {}
     /// It is called only if FollowedTable::wants_deletes.
     virtual void on_deleted_rows(EventType /*type*/, std::string_view /*body*/, Timestamp /*time*/) {}
   };
@@ -54,8 +54,8 @@ class BinlogParser {
   [[nodiscard]] bool is_in_transaction() const noexcept { return open_transaction_.has_value(); }
   [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_transaction_; }
   /// Returns the place from which a new stream misses no row. It stays before a prepared XA transaction with rows.
-  [[nodiscard]] const BinlogPosition& place() const {
-    return prepared_xa_transactions_.empty() ? committed_position_ : prepared_xa_transactions_.front().before;
+  [[nodiscard]] const BinlogPosition& resume_position() const {
+    return prepared_xa_transactions_.empty() ? committed_position_ : prepared_xa_transactions_.front().start_position;
   }
   /// Returns the file and the offset up to which the server's events have come or were not needed.
   [[nodiscard]] std::pair<std::string_view, std::uint32_t> received_file_and_offset() const;
@@ -83,13 +83,13 @@ class BinlogParser {
   struct PreparedXaTransaction {
     std::string xid;
     TransactionEventBuffer rows;
-    BinlogPosition before;
+    BinlogPosition start_position;
   };
 
   [[nodiscard]] bool is_at_end() const;
   void handle_event_from_server(std::string_view event);
   void handle_event(std::string_view event);
-  void begin(const EventHeader& header, ByteReader body);
+  void begin_transaction(const EventHeader& header, ByteReader body);
   void handle_query_event(EventType type, ByteReader body);
   void handle_table_map_event(std::string_view event, const TableMapName& name);
   void handle_insert_event(std::string_view event, std::uint64_t table_id);

@@ -163,7 +163,7 @@ Finding BinlogServer::rights_finding() {
                              "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO " + account);
 }
 
-std::vector<Finding> BinlogServer::requirements() {
+std::vector<Finding> BinlogServer::check_requirements() {
   const std::string reconnect = "; sessions that are open keep the old value";
   const auto setting = [&](const char* finding, const std::string& name, const std::string& value, std::string advice) {
     return requirement_finding(variable(name) == value, finding, name + " is " + variable(name), std::move(advice));
@@ -190,7 +190,7 @@ std::vector<Finding> BinlogServer::requirements() {
   return findings;
 }
 
-std::vector<Finding> BinlogServer::advice() {
+std::vector<Finding> BinlogServer::advisory_findings() {
   std::vector<Finding> findings;
   if (const std::optional<Finding> seen = replication_problem({})) findings.push_back(*seen);
   if (variable("binlog_row_metadata") != "FULL")
@@ -250,8 +250,8 @@ GtidSet BinlogServer::gtids_before(const std::string& file) {
   if (is_mariadb_) return GtidSet::parse(query_unprepared("SELECT BINLOG_GTID_POS(" + name + ", 4)").at(0).at(0));
   const Rows first = query_unprepared("SHOW BINLOG EVENTS IN " + name + " LIMIT 1, 1");
   // GTIDs that a restore has added to gtid_purged stand in no file.
-  return subtract_gtids(purged() + "," + (first.empty() || first[0].at(2) != "Previous_gtids" ? "" : first[0].at(5)),
-                        "");
+  return subtract_gtids(
+      purged_gtids() + "," + (first.empty() || first[0].at(2) != "Previous_gtids" ? "" : first[0].at(5)), "");
 }
 
 BinlogServer::Rows BinlogServer::events(const std::string& file, const std::string& offset) {
@@ -312,7 +312,7 @@ std::pair<std::string, std::string> BinlogServer::lock_names() const {
           "waybill log " + detail::hex_digits(detail::fnv1a(slot_name_ + ' ' + detail::folded(database_)))};
 }
 
-std::optional<std::int64_t> BinlogServer::foreign_holder() {
+std::optional<std::int64_t> BinlogServer::foreign_lock_holder() {
   const auto [of_server, of_database] = lock_names();
   const auto holder = first_integer(connection_.statements().get(kForeignLockHolderSql).add(of_server, of_database));
   return holder == 0 ? std::nullopt : holder;

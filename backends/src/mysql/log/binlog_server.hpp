@@ -34,9 +34,9 @@ class BinlogServer {
   [[nodiscard]] bool is_read_only() { return connection_.is_read_only(); }
   [[nodiscard]] bool is_replica() { return replication_state() == ReplicationState::running; }
   /// Returns what must hold before the log can be followed.
-  [[nodiscard]] std::vector<Finding> requirements();
+  [[nodiscard]] std::vector<Finding> check_requirements();
   /// Returns the findings of `waybill doctor` about recommended settings, and about how much log the server keeps.
-  [[nodiscard]] std::vector<Finding> advice();
+  [[nodiscard]] std::vector<Finding> advisory_findings();
   /// Returns why the application's commits do not reach this log, or nothing. `transaction` names the last one that had
   /// events, if that is known.
   [[nodiscard]] std::optional<Finding> replication_problem(const std::string& transaction);
@@ -53,7 +53,7 @@ class BinlogServer {
   /// The next three work on MySQL's GTID sets. unexecuted_gtids() returns those of `gtids` that the server has not
   /// executed, and always an empty text on MariaDB.
   [[nodiscard]] std::string unexecuted_gtids(const GtidSet& gtids);
-  [[nodiscard]] std::string purged() { return query_unprepared("SELECT @@global.gtid_purged").at(0).at(0); }
+  [[nodiscard]] std::string purged_gtids() { return query_unprepared("SELECT @@global.gtid_purged").at(0).at(0); }
   [[nodiscard]] GtidSet subtract_gtids(const std::string& gtids, const std::string& others);
 
   /// Returns whether XA RECOVER lists a transaction. It is false too if this account may not run that statement.
@@ -65,7 +65,7 @@ class BinlogServer {
   [[nodiscard]] bool try_take_slot_lock();
   /// Returns the id of the connection that holds the slot's lock. Returns nullopt if there is none, or if it also holds
   /// the lock for this slot and database, which shows that it is a relay of this same source.
-  [[nodiscard]] std::optional<std::int64_t> foreign_holder();
+  [[nodiscard]] std::optional<std::int64_t> foreign_lock_holder();
 
  private:
   enum class ReplicationState { unknown, none, stopped, running };

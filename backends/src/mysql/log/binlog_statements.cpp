@@ -107,7 +107,7 @@ StatementFacts scan_statement(const FollowedTable& table, std::string_view datab
       name = consume_token(rest);
       sql = rest;
     }
-    if (table.is(in_database, name)) {
+    if (table.matches(in_database, name)) {
       facts.tables.push_back(table.qualified_table_name(in_database, name));
       facts.names_followed_table_first = facts.names_followed_table_first || is_first;
     }
@@ -204,9 +204,9 @@ bool is_followed_name(const FollowedTable& table, ObjectName object) {
   const auto is_left_out = [&](const std::string& other) {
     return table.is_pattern && fits(other, std::string(object.database) + '.' + std::string(object.name));
   };
-  return !object.name.empty() && (fits(table.table, object.name) || fits(table.former, object.name)) &&
+  return !object.name.empty() && (fits(table.table, object.name) || fits(table.former_table, object.name)) &&
          fits(table.database, object.database) && object.name != "waybill_log_position" &&
-         std::ranges::none_of(table.others, is_left_out);
+         std::ranges::none_of(table.excluded_patterns, is_left_out);
 }
 
 /// In Big5, GBK, GB18030 and Shift JIS, the second byte of a character may look like a backslash or a backtick.
@@ -281,9 +281,10 @@ std::string with_default_quoting(std::string_view sql, const SessionQuoting& quo
   return plain;
 }
 
-bool FollowedTable::is(std::string_view in_database, std::string_view name) const {
+bool FollowedTable::matches(std::string_view in_database, std::string_view name) const {
   return is_followed_name(*this, {in_database, name}) ||
-         (!is_pattern && !renamed.empty() && renamed.contains(qualified_table_name(in_database, name)));
+         (!is_pattern && !former_names_by_current.empty() &&
+          former_names_by_current.contains(qualified_table_name(in_database, name)));
 }
 
 std::string FollowedTable::qualified_table_name(std::string_view in_database, std::string_view name) const {
@@ -291,28 +292,30 @@ std::string FollowedTable::qualified_table_name(std::string_view in_database, st
   return ignores_case ? detail::folded(whole) : whole;
 }
 
-// Tracks tables through CREATE, RENAME and DROP. `renamed` maps the current name of each table that has left a followed
-// name to that name, which is called `vacant` below. `stray_shards` lists, by their vacant names, those of them that
-// have got rows outside the pattern. There are three cases:
+// Tracks tables through CREATE, RENAME and DROP. `former_names_by_current` maps the current name of each table that has
+// left a followed name to that name, which is called `vacant` below. `stray_shards` lists, by their vacant names, those
+// of them that have got rows outside the pattern. There are three cases:
 // - A table gets a followed name. That ends the tracking of any other table that has left this name.
 // - A table is dropped.
-// - A table that has or had a followed name gets another that is not followed, and is entered into `renamed`.
-std::vector<FollowedTable::Change> FollowedTable::follow_renames(std::string_view in_database, std::string_view sql) {
-  std::vector<Change> changes;
+// - A table that has or had a followed name gets another that is not followed, and is entered into
+// `former_names_by_current`.
+std::vector<FollowedTable::NameChange> FollowedTable::follow_renames(std::string_view in_database,
+                                                                     std::string_view sql) {
+  std::vector<NameChange> changes;
   for (const auto& [from, to] : name_changes(in_database, sql)) {
     const std::string before = qualified_table_name(from.database, from.name);
     const std::string after = qualified_table_name(to.database, to.name);
-    const auto known = renamed.extract(before);
+    const auto known = former_names_by_current.extract(before);
     const std::string vacant = known ? known.mapped() : is_followed_name(*this, from) ? before : "";
     if (is_followed_name(*this, to)) {
       if (!from.name.empty()) changes.push_back({vacant, after, stray_shards.erase(vacant) != 0});
-      std::erase_if(renamed, [&](const auto& one) { return !is_pattern || one.second == after; });
+      std::erase_if(former_names_by_current, [&](const auto& one) { return !is_pattern || one.second == after; });
       stray_shards.erase(after);
     } else if (to.name.empty()) {
       if (!vacant.empty()) changes.push_back({vacant, {}, false});
       stray_shards.erase(vacant);
     } else if (!vacant.empty()) {
-      renamed[after] = vacant;
+      former_names_by_current[after] = vacant;
     }
   }
   return changes;

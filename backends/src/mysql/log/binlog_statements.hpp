@@ -18,30 +18,30 @@ namespace waybill::mysql {
 struct FollowedTable {
   std::string database{};
   std::string table{};
-  bool ignores_case{false};  ///< The server's lower_case_table_names is set.
-  bool is_pattern{false};    ///< The two names are globs.
-  std::string former{};      ///< The table has had this name too.
+  bool ignores_case{false};    ///< The server's lower_case_table_names is set.
+  bool is_pattern{false};      ///< The two names are globs.
+  std::string former_table{};  ///< The table has had this name too.
   /// Maps the current name of each table that has left a followed name to that name. Both are DATABASE.TABLE.
-  std::map<std::string, std::string> renamed{};
+  std::map<std::string, std::string> former_names_by_current{};
   /// The former names of the tables that have got rows since they were renamed out of the pattern.
   std::set<std::string> stray_shards{};
-  std::vector<std::string> others{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
-  bool wants_deletes{false};          ///< Deleted rows are passed to the handler too.
+  std::vector<std::string> excluded_patterns{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
+  bool wants_deletes{false};                     ///< Deleted rows are passed to the handler too.
 
   /// What a statement has done to a name that is followed. The names are DATABASE.TABLE.
-  struct Change {
-    std::string before;             ///< The followed name that the table has had last, or empty if it had none.
-    std::string after;              ///< It is empty if the table was dropped.
+  struct NameChange {
+    std::string old_name;           ///< The followed name that the table has had last, or empty if it had none.
+    std::string new_name;           ///< It is empty if the table was dropped.
     bool got_rows_outside_pattern;  ///< The table got rows in between, under a name outside the pattern.
   };
 
   /// Returns whether this table is followed. A shard that is renamed out of its pattern is not, because it may now be
   /// an archive or belong to another source.
-  [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
-  /// Returns DATABASE.TABLE, as `renamed` has it.
+  [[nodiscard]] bool matches(std::string_view in_database, std::string_view name) const;
+  /// Returns DATABASE.TABLE, as `former_names_by_current` has it.
   [[nodiscard]] std::string qualified_table_name(std::string_view in_database, std::string_view name) const;
   /// Takes any statement of the log. Returns the tables that it renames to a followed name, or drops.
-  std::vector<Change> follow_renames(std::string_view in_database, std::string_view sql);
+  std::vector<NameChange> follow_renames(std::string_view in_database, std::string_view sql);
 };
 
 /// What a statement does to a followed table.

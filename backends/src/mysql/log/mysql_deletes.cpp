@@ -23,8 +23,8 @@ std::uint64_t hash_of_row(const std::string& table, const std::string& key) { re
 
 void MysqlReader::on_deleted_rows(EventType type, std::string_view body, Timestamp time) {
   RowDecoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
-  if (!position_.suspended.contains(decoder.name))
-    record_cancelling_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.images}, time, false);
+  if (!position_.suspended_tables.contains(decoder.name))
+    record_cancelling_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.column_layouts}, time, false);
 }
 
 // Records the deletions that cancel an event. The log has each row as it was when it was deleted. A row that is deleted
@@ -36,15 +36,15 @@ void MysqlReader::on_deleted_rows(EventType type, std::string_view body, Timesta
 void MysqlReader::record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
                                             bool is_ahead) {
   bool is_whole = true;
-  for (std::size_t at = 0; at < decoder.images.size(); ++at)
-    is_whole = is_whole && (rows.has(at) || !table.needs_column(at));
+  for (std::size_t at = 0; at < decoder.column_layouts.size(); ++at)
+    is_whole = is_whole && (rows.has_column(at) || !table.needs_column(at));
   for (std::vector<logs::Value> values; rows.next(values);) {
     if (is_whole && !table.may_be_delayed(values)) continue;
     decoder.decode(table, values);
-    logs::MappedRow row = table.row_of(values, time, position_.generation);
-    const bool is_early = !is_whole || row.due > time;
+    logs::MappedRow row = table.map_row(values, time, position_.key_generation);
+    const bool is_early = !is_whole || row.due_at > time;
     if (!is_early && table.is_event(values)) continue;
-    const std::uint64_t hash = hash_of_row(table.name(), table.key_as_words(values));
+    const std::uint64_t hash = hash_of_row(table.name(), table.encoded_key(values));
     if (!is_ahead || deletion_times_.size() <= kMaxRememberedDeletions || missing_row_hashes_.contains(hash))
       deletion_times_[hash] = std::max(deletion_times_[hash], time);
     row.is_numbered_by_key = row.is_numbered_by_key || !is_whole;
@@ -66,15 +66,15 @@ std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResul
   const auto is_deleted = [&](const logs::RowLookupResult& row) {
     const auto found = deletion_times_.find(hash_of_row(row.table, row.key));
     return found != deletion_times_.end() &&
-           found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded.written);
+           found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded_info.written_at);
   };
   if (has_new && !std::ranges::all_of(missing, is_deleted)) {
     missing_row_hashes_.clear();
     for (const logs::RowLookupResult& row : missing) missing_row_hashes_.insert(hash_of_row(row.table, row.key));
-    BinlogStartPosition from = reached();
+    BinlogStartPosition from = reached_position();
     const auto order = [](const BinlogPosition& one) { return std::tuple(one.file.size(), one.file, one.offset); };
-    if (deletes_scanned_up_to_ && from.by_file && order(*deletes_scanned_up_to_) > order(from.place))
-      from.place = *deletes_scanned_up_to_;
+    if (deletes_scanned_up_to_ && from.by_file && order(*deletes_scanned_up_to_) > order(from.position))
+      from.position = *deletes_scanned_up_to_;
     try {
       read_deletes_ahead(from);
     } catch (const ServerError& error) {
@@ -100,17 +100,18 @@ void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
   const auto take_map = [&](const TableMapName& logged, std::string_view body, bool has_moved) {
     // The server ends the connection that has the lock if it is idle for long.
     if (steady_time() - checked_at > logs::kLockIdleLimit / 4) (void)server_.now(), checked_at = steady_time();
-    if (const auto known = by_id.find(logged.id); known != by_id.end() && known->second.decoder.map == body) return;
-    if (by_id.size() > 2 * position_.members.size() + 100) by_id.clear();
+    if (const auto known = by_id.find(logged.id); known != by_id.end() && known->second.decoder.table_map_bytes == body)
+      return;
+    if (by_id.size() > 2 * position_.followed_tables.size() + 100) by_id.clear();
     by_id.erase(logged.id);
     const std::string name = name_of(logged);
-    if (position_.suspended.contains(name)) return;
+    if (position_.suspended_tables.contains(name)) return;
     backends::tolerating({ErrorCode::schema}, [&] {
       logs::LogTable table = tables_.at(name);
       TableMap map = read_table_map(ByteReader(body));
-      const auto known = position_.shapes.find(name);
-      logs::TableShape shape = known == position_.shapes.end() ? logs::TableShape{} : known->second;
-      if (has_moved) shape.may_be_altered = shape.may_be_moved = true;
+      const auto known = position_.table_shapes.find(name);
+      logs::TableShape shape = known == position_.table_shapes.end() ? logs::TableShape{} : known->second;
+      if (has_moved) shape.may_have_changed_columns = shape.may_have_reordered_columns = true;
       // With the wrong columns, a key just matches no event. So the current columns are tried, and the log is not
       // scanned for later ALTERs.
       std::vector<logs::Column> columns = columns_for_table_map(map, shape, table.facts(), {}, [] { return false; });
@@ -122,10 +123,10 @@ void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
     const auto found = by_id.find(ByteReader(body).little_endian(6));
     if (found == by_id.end()) return;
     auto& [table, decoder] = found->second;
-    record_cancelling_deletes(table, decoder, {type, body, decoder.images}, time, true);
+    record_cancelling_deletes(table, decoder, {type, body, decoder.column_layouts}, time, true);
   };
   deletes_scanned_up_to_ =
-      history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, on_deleted_rows});
+      history_.read_deletes(from, parser_ ? parser_->table() : followed_table(), {take_map, on_deleted_rows});
   if (deletion_times_.size() > kMaxRememberedDeletions) deletes_scanned_up_to_.reset();
 }
 

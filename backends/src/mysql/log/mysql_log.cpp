@@ -33,13 +33,13 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
   [[nodiscard]] std::vector<std::string> remove() const override {
     Connection connection(login_);
     if (!BinlogServer(connection, options_).try_take_slot_lock()) throw_removal_while_in_use();
-    std::string place = logs::PositionRecord(connection, options_, log_server().record).forget();
+    std::string place = logs::PositionRecord(connection, options_, log_server().record_sql).remove();
     return place.empty() ? std::vector<std::string>{} : std::vector{std::move(place)};
   }
 
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> describe(const std::string& position) const override {
     Connection connection(login_);
-    logs::PositionRecord record(connection, options_, log_server().record);
+    logs::PositionRecord record(connection, options_, log_server().record_sql);
     auto facts = logs::describe_position(
         record, position, [](const std::string& at) { return describe_binlog_position(BinlogPosition::parse(at)); });
     facts.emplace_back("end_of_log", describe_binlog_position(BinlogServer(connection, options_).log_end()));
@@ -50,14 +50,14 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
   void add_doctor_findings(std::vector<Finding>& findings) const override {
     Connection connection(login_);
     BinlogServer server(connection, options_);
-    findings = server.requirements();
+    findings = server.check_requirements();
     logs::LogTables tables(connection.statements(), options_, log_server().table);
-    if (const auto recorded = logs::PositionRecord(connection, options_, log_server().record).read())
-      tables.set_suspended(recorded->suspended);
+    if (const auto recorded = logs::PositionRecord(connection, options_, log_server().record_sql).read())
+      tables.set_suspended(recorded->suspended_tables);
     for (const std::string& name : tables.names()) (void)tables.at(name);
     const auto is_met = [](const Finding& one) { return one.level == Finding::Level::ok; };
     if (!std::all_of(findings.begin(), findings.end(), is_met)) return;
-    for (Finding& one : server.advice()) findings.push_back(std::move(one));
+    for (Finding& one : server.advisory_findings()) findings.push_back(std::move(one));
   }
 };
 

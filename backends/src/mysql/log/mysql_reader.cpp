@@ -27,7 +27,7 @@ std::string charset_of(const logs::Column& column) {
   return name.substr(0, name.find('_'));
 }
 
-std::string converted_parameter(const logs::Column& column) {
+std::string typed_parameter_sql(const logs::Column& column) {
   if (!column.collation.empty()) return "CONVERT(? USING " + charset_of(column) + ")" + column.collation;
   if (backends::holds_integers(column) || column.type.starts_with("bit")) return "CAST(? AS DECIMAL(65))";
   if (column.type.starts_with("decimal")) return "CAST(? AS " + column.type.substr(0, column.type.find(' ')) + ")";
@@ -35,7 +35,7 @@ std::string converted_parameter(const logs::Column& column) {
 }
 
 // The update uses REPLACE, because accounts that were set up for version 0.2 lack the privilege UPDATE on the table.
-constexpr logs::PositionRecord::Sql kRecordSql{
+constexpr logs::PositionRecord::SqlTexts kRecordSql{
     .create =
         "CREATE TABLE IF NOT EXISTS waybill_log_position (slot VARCHAR(64) CHARACTER SET ascii NOT NULL "
         "PRIMARY KEY, position MEDIUMTEXT CHARACTER SET utf8mb4 NOT NULL)",
@@ -49,10 +49,10 @@ constexpr logs::PositionRecord::Sql kRecordSql{
 
 }  // namespace
 
-const logs::LogReader::Server& log_server() {
-  static constexpr logs::LogReader::Server kServer{
-      {.utc_type = "timestamp",
-       .typed_parameter_sql = converted_parameter,
+const logs::LogReader::ServerTraits& log_server() {
+  static constexpr logs::LogReader::ServerTraits kServer{
+      {.utc_type_prefix = "timestamp",
+       .typed_parameter_sql = typed_parameter_sql,
        .holds_bytes = holds_bytes,
        .current_schema_query = "SELECT DATABASE()",
        .tables_like_query = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables "
@@ -83,7 +83,7 @@ std::string_view Utf8Converter::utf8(std::string_view text) {
 }
 
 // Tells the parser which tables to follow, with their names spelled as in the log.
-FollowedTable MysqlReader::followed() {
+FollowedTable MysqlReader::followed_table() {
   const bool ignores_case = server_.variable("lower_case_table_names") != "0";
   // With this setting the log has all names in lower case, also their letters beyond ASCII.
   const auto as_logged = [&](const std::string& name) {
@@ -93,17 +93,17 @@ FollowedTable MysqlReader::followed() {
   std::string_view pattern = tables_.pattern();
   FollowedTable table{.ignores_case = ignores_case, .is_pattern = !pattern.empty()};
   table.database = table.is_pattern ? std::string(detail::cut_word(pattern, '.')) : as_logged(login_.database);
-  table.table = table.is_pattern ? std::string(pattern) : as_logged(tables_.label());
-  if (!table.is_pattern) table.former = as_logged(position_.table);
+  table.table = table.is_pattern ? std::string(pattern) : as_logged(tables_.name_or_pattern());
+  if (!table.is_pattern) table.former_table = as_logged(position_.table_or_pattern);
   // The source may have been given other tables since the position.
-  std::erase_if(position_.renamed, [&](const auto& one) {
+  std::erase_if(position_.former_table_names, [&](const auto& one) {
     std::string_view vacant = one.second;
     const std::string_view database = detail::cut_word(vacant, '.');
-    return !table.is(database, vacant);
+    return !table.matches(database, vacant);
   });
-  table.renamed = position_.renamed;
+  table.former_names_by_current = position_.former_table_names;
   table.stray_shards = position_.stray_shards;
-  table.others = tables_.patterns_in_option("other_tables");
+  table.excluded_patterns = tables_.patterns_in_option("other_tables");
   table.wants_deletes = tables_.any_table().has_delays();
   return table;
 }
@@ -111,34 +111,36 @@ FollowedTable MysqlReader::followed() {
 void MysqlReader::open_stream() {
   decoders_by_table_id_.clear();
   decoders_.clear();
-  parser_.emplace(static_cast<Handler&>(*this), followed(), start_.place, server_.log_end());
-  stream_.emplace(login_, start_.asked());
+  parser_.emplace(static_cast<Handler&>(*this), followed_table(), start_.position, server_.log_end());
+  stream_.emplace(login_, start_.position_to_request());
 }
 
-BinlogStartPosition MysqlReader::reached() const {
-  return parser_ ? BinlogStartPosition{parser_->place(), start_.by_file} : start_;
+BinlogStartPosition MysqlReader::reached_position() const {
+  return parser_ ? BinlogStartPosition{parser_->resume_position(), start_.by_file} : start_;
 }
 
 // Two errors of the stream are handled here. If the server refuses to send transactions without GTIDs, the stream
 // continues behind them. If the log at the position has been purged, the reader goes on at the oldest file, and the
 // missed rows are read from the table.
-bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
+bool MysqlReader::process_next_message(Duration wait) try {
+  return parser_->advance(wait);
+} catch (const ServerError& error) {
   const DumpEndReason end = dump_end_reason_of(error);
-  if (end != DumpEndReason::purged && end != DumpEndReason::anonymous) throw;
+  if (end != DumpEndReason::purged && end != DumpEndReason::anonymous_transaction) throw;
   (void)update_position();
-  const BinlogPosition place = reached().place;
+  const BinlogPosition place = reached_position().position;
   parser_.reset();
   stream_.reset();
   invalidate_column_order();
-  if (end == DumpEndReason::anonymous) {
-    start_ = {history_.skip_anonymous_transactions(place, followed())};
+  if (end == DumpEndReason::anonymous_transaction) {
+    start_ = {history_.skip_anonymous_transactions(place, followed_table())};
     open_stream();
     return true;
   }
   start_ = {history_.log_start()};
   recover_from_gap("the server no longer has its binary log from " + place.file + " on, as after a purge or a reset",
-                   start_.place.file + ':' + std::to_string(start_.place.offset));
-  if (position_.reads_existing) open_snapshot();
+                   start_.position.file + ':' + std::to_string(start_.position.offset));
+  if (position_.reads_existing_rows) open_snapshot();
   return true;
 }
 
@@ -154,14 +156,14 @@ void MysqlReader::on_table_map(const TableMapName& logged, std::string_view body
   if (decoders_by_table_id_.size() > 2 * decoders_.size() + 100)
     std::erase_if(decoders_by_table_id_, [&](const auto& one) { return one.second == &decoder; });
   decoders_by_table_id_[logged.id] = &decoder;
-  if (position_.suspended.contains(name)) return decoder.map.clear();
-  if (!name.empty() && position_.members.try_emplace(name).second) mark_unverified(name);
-  if (body == decoder.map && !position_.shapes[name].may_be_altered) return;
+  if (position_.suspended_tables.contains(name)) return decoder.table_map_bytes.clear();
+  if (!name.empty() && position_.followed_tables.try_emplace(name).second) mark_unverified(name);
+  if (body == decoder.table_map_bytes && !position_.table_shapes[name].may_have_changed_columns) return;
   try {
-    describe(logged, body, decoder);
+    update_decoder(logged, body, decoder);
   } catch (const StorageError& error) {
-    const auto unverified = position_.unverified.find(name);
-    const bool must_be_followed = unverified == position_.unverified.end() ||
+    const auto unverified = position_.unverified_tables.find(name);
+    const bool must_be_followed = unverified == position_.unverified_tables.end() ||
                                   unverified->second == logs::kNeedsNoVerification ||
                                   tables_.is_listed_in("own_tables", name);
     if (error.code() != ErrorCode::schema || must_be_followed) throw;
@@ -171,52 +173,53 @@ void MysqlReader::on_table_map(const TableMapName& logged, std::string_view body
 
 // Works out the columns of the rows that follow this table map, saves them as the table's shape, and rebuilds
 // `decoder`.
-void MysqlReader::describe(const TableMapName& logged, std::string_view body, RowDecoder& decoder) {
+void MysqlReader::update_decoder(const TableMapName& logged, std::string_view body, RowDecoder& decoder) {
   const std::string name = decoder.name;
   logs::LogTable& table = tables_.reload_table(name);
-  logs::TableShape& shape = position_.shapes[name];
+  logs::TableShape& shape = position_.table_shapes[name];
   // A new table that has been dropped again is assumed to have the other tables' columns, if their types match the log.
-  if (shape.columns.empty() && !shape.may_be_moved && position_.unverified.contains(name) && !tables_.has(name))
+  if (shape.columns.empty() && !shape.may_have_reordered_columns && position_.unverified_tables.contains(name) &&
+      !tables_.has_table(name))
     shape = {table.facts().columns};
   TableMap map = read_table_map(ByteReader(body));
   FollowedTable alone = parser_->table();
   if (!name.empty()) alone = {std::string(logged.database), std::string(logged.table), alone.ignores_case};
-  const auto moves_later = [&] { return history_.has_later_column_reorder(reached(), alone); };
-  shape = {columns_for_table_map(map, shape, table.facts(), backends::split_at(options_.given.text("columns"), ","),
-                                 moves_later)};
+  const auto moves_later = [&] { return history_.has_later_column_reorder(reached_position(), alone); };
+  shape = {columns_for_table_map(map, shape, table.facts(),
+                                 backends::split_at(options_.url_options.text("columns"), ","), moves_later)};
   decoder = decoder_for(table, body, std::move(map), shape.columns);
 }
 
 /// Also binds the table to these columns.
 MysqlReader::RowDecoder MysqlReader::decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
                                                  std::vector<logs::Column> columns) {
-  RowDecoder decoder{table.name(), std::string(body), std::move(map.images)};
+  RowDecoder decoder{table.name(), std::string(body), std::move(map.column_layouts)};
   const JsonSpacing blanks = options_.model.layout == "debezium" ? JsonSpacing::none : JsonSpacing::like_select_output;
   for (const logs::Column& column : columns) {
-    decoder.formats.emplace_back(decoder.images[decoder.formats.size()], column.type, blanks);
+    decoder.formatters.emplace_back(decoder.column_layouts[decoder.formatters.size()], column.type, blanks);
     decoder.utf8_converters.emplace_back(connection_->statements(), column);
   }
-  table.bind(std::move(columns));
+  table.bind_columns(std::move(columns));
   return decoder;
 }
 
 void MysqlReader::RowDecoder::decode(const logs::LogTable& table, std::vector<logs::Value>& values) {
   for (std::size_t at = 0; at < values.size(); ++at)
     if (logs::Value& value = values[at]; value && table.needs_column(at))
-      value = utf8_converters[at].utf8(formats[at].text(*value));
+      value = utf8_converters[at].utf8(formatters[at].text(*value));
 }
 
 void MysqlReader::on_inserted_rows(EventType type, std::string_view body, const std::string& transaction,
                                    Timestamp time) {
   set_current_transaction(transaction, time);
   RowDecoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
-  if (position_.suspended.contains(decoder.name)) return;
+  if (position_.suspended_tables.contains(decoder.name)) return;
   logs::LogTable& table = tables_.at(decoder.name);
-  RowImages rows(type, body, decoder.images);
+  RowImages rows(type, body, decoder.column_layouts);
   std::string flaw;
-  for (std::size_t at = 0; at < decoder.images.size(); ++at)
-    if (table.needs_column(at) && !rows.has(at))
-      flaw = "the log lacks the column " + position_.shapes[decoder.name].columns[at].name +
+  for (std::size_t at = 0; at < decoder.column_layouts.size(); ++at)
+    if (table.needs_column(at) && !rows.has_column(at))
+      flaw = "the log lacks the column " + position_.table_shapes[decoder.name].columns[at].name +
              ", as its writer's binlog_row_image is not FULL";
   while (rows.next(values_)) {
     decoder.decode(table, values_);
@@ -237,7 +240,7 @@ void MysqlReader::require_table() {
 // Handles a statement that names a followed table. An INSERT that is logged as text has no row images, so its rows are
 // reported as lost. DDL marks the table's shape as doubtful, so that the next table map is examined again.
 void MysqlReader::on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) {
-  const auto is_suspended = [&](const std::string& name) { return position_.suspended.contains(name); };
+  const auto is_suspended = [&](const std::string& name) { return position_.suspended_tables.contains(name); };
   if (effect.kind == StatementEffect::inserts && !effect.tables.empty() &&
       std::ranges::all_of(effect.tables, is_suspended))
     return;
@@ -246,28 +249,28 @@ void MysqlReader::on_table_statement(const EffectOnTables& effect, const std::st
   const bool is_single = tables_.pattern().empty();
   if (is_single && effect.may_reorder_columns()) require_table();
   for (const std::string& name : is_single ? std::vector<std::string>{""} : effect.tables) {
-    logs::TableShape& shape = position_.shapes[name];
-    shape.may_be_altered = true;
-    shape.may_be_moved = shape.may_be_moved || effect.may_reorder_columns();
+    logs::TableShape& shape = position_.table_shapes[name];
+    shape.may_have_changed_columns = true;
+    shape.may_have_reordered_columns = shape.may_have_reordered_columns || effect.may_reorder_columns();
     if (!is_single && effect.kind == StatementEffect::replaces)
-      position_.shapes.erase(name), decoders_[name].map.clear();
+      position_.table_shapes.erase(name), decoders_[name].table_map_bytes.clear();
     if (effect.kind == StatementEffect::truncates) handle_truncation(name, time);
   }
   if (effect.kind == StatementEffect::replaces) start_new_key_generation(time);
   if (effect.kind != StatementEffect::alters) position_.last_reset_transaction = transaction;
 }
 
-void MysqlReader::on_table_name_change(const FollowedTable::Change& change) {
-  const std::string& before = change.before;
-  const std::string& after = change.after;
-  if (change.got_rows_outside_pattern && !position_.suspended.contains(before)) report_stray_rows(after);
+void MysqlReader::on_table_name_change(const FollowedTable::NameChange& change) {
+  const std::string& before = change.old_name;
+  const std::string& after = change.new_name;
+  if (change.got_rows_outside_pattern && !position_.suspended_tables.contains(before)) report_stray_rows(after);
   if (tables_.pattern().empty()) return;
   if (after.empty()) return forget_table(before);
   if (!before.empty()) return follow_rename(before, after);
-  if (position_.members.contains(after) || !tables_.has(after)) return;
+  if (position_.followed_tables.contains(after) || !tables_.has_table(after)) return;
   // An unrelated table was renamed into the pattern. The reader has skipped its earlier rows in the log, so it gets a
   // "floor": a mark above its present rows, which keeps a later gap in the log from sending them.
-  backends::tolerating({ErrorCode::schema}, [&] { record_floor(after); });
+  backends::tolerating({ErrorCode::schema}, [&] { record_skip_floor(after); });
   if (position_.skip_floors[after] != 0)
     warn("table " + after + " has been renamed into tables=" + tables_.pattern() +
          ", and the rows that it had before are not sent; `waybill consume URL --store STORE --seek table` sends the "
@@ -300,7 +303,7 @@ bool MysqlReader::target_end_of_log() {
 
 Timestamp MysqlReader::query_end_of_log() {
   trim_deletion_times();
-  unread_files_ = server_.files_from(parser_ ? parser_->received_file_and_offset().first : start_.place.file);
+  unread_files_ = server_.files_from(parser_ ? parser_->received_file_and_offset().first : start_.position.file);
   return server_.now();
 }
 
@@ -316,9 +319,9 @@ LogLag MysqlReader::lag() const {
 }
 
 bool MysqlReader::update_position() {
-  position_.at = reached().place.text();
+  position_.log_coordinate = reached_position().position.text();
   if (!parser_) return false;
-  position_.renamed = parser_->table().renamed;
+  position_.former_table_names = parser_->table().former_names_by_current;
   position_.stray_shards = parser_->table().stray_shards;
   return parser_->has_caught_up();
 }

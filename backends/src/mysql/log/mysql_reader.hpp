@@ -9,7 +9,7 @@
 
 namespace waybill::mysql {
 
-[[nodiscard]] const logs::LogReader::Server& log_server();
+[[nodiscard]] const logs::LogReader::ServerTraits& log_server();
 
 /// Turns the texts of one column into UTF-8. The server does that, since it alone knows its character sets exactly.
 class Utf8Converter {
@@ -46,10 +46,10 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
  private:
   /// Decodes the rows of one table, for as long as its table map stays the same.
   struct RowDecoder {
-    std::string name{};  ///< The table's name in LogTables.
-    std::string map{};   ///< The table map that the members below are made for.
-    std::vector<ColumnLayout> images{};
-    std::vector<ColumnValueFormatter> formats{};
+    std::string name{};             ///< The table's name in LogTables.
+    std::string table_map_bytes{};  ///< The table map that the members below are made for.
+    std::vector<ColumnLayout> column_layouts{};
+    std::vector<ColumnValueFormatter> formatters{};
     std::vector<Utf8Converter> utf8_converters{};
 
     /// Turns the values that the table needs into those that SELECT shows.
@@ -57,7 +57,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   };
 
   void locate_start_position() override;
-  void follow_position();
+  void resume_from_position();
   void recover_from_foreign_position(const BinlogHistory::PositionMatch& fit);
   void begin_at_end();
   void invalidate_column_order();
@@ -69,19 +69,19 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void check_server() override;
 
   void open_stream() override;
-  bool advance(Duration wait) override;
+  bool process_next_message(Duration wait) override;
   std::optional<std::string_view> next_event(Duration wait) override { return stream_->next(wait); }
   void on_table_map(const TableMapName& name, std::string_view body) override;
   void on_inserted_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
   [[nodiscard]] std::string name_of(const TableMapName& logged) const;
-  void describe(const TableMapName& logged, std::string_view body, RowDecoder& decoder);
+  void update_decoder(const TableMapName& logged, std::string_view body, RowDecoder& decoder);
   [[nodiscard]] RowDecoder decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
                                        std::vector<logs::Column> columns);
   void require_table();
   void on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) override;
   void on_opaque_write(const std::set<WriteOrCall>& actions, const std::string& transaction) override;
-  void on_other_statement() override { stored_programs_.forget(); }
-  void on_table_name_change(const FollowedTable::Change& change) override;
+  void on_other_statement() override { stored_programs_.clear_cache(); }
+  void on_table_name_change(const FollowedTable::NameChange& change) override;
 
   void on_deleted_rows(EventType type, std::string_view body, Timestamp time) override;
   void record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
@@ -97,10 +97,10 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   bool target_end_of_log() override;
   Timestamp query_end_of_log() override;
   [[nodiscard]] LogLag lag() const override;
-  [[nodiscard]] Timestamp last_commit() const override { return parser_ ? parser_->last_commit() : Timestamp{}; }
+  [[nodiscard]] Timestamp last_commit_time() const override { return parser_ ? parser_->last_commit() : Timestamp{}; }
   /// Returns the place that the parser has reached.
-  [[nodiscard]] BinlogStartPosition reached() const;
-  [[nodiscard]] FollowedTable followed();
+  [[nodiscard]] BinlogStartPosition reached_position() const;
+  [[nodiscard]] FollowedTable followed_table();
 
   const MysqlOptions login_;
   BinlogServer server_;

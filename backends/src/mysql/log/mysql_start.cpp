@@ -28,12 +28,13 @@ MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, Po
       login_(std::move(login)),
       server_(static_cast<Connection&>(*connection_), options_),
       was_read_only_at_start_(server_.is_read_only()) {
-  logs::require_no_error(server_.requirements());
+  logs::require_no_error(server_.check_requirements());
   if (server_.try_take_slot_lock()) return;
   // A relay takes two locks: one named after the slot, and one after the slot and the database. A holder of the first
   // alone is either a source of another database, or a relay of an earlier release, which its record then shows.
-  const std::optional<std::int64_t> foreign_holder = server_.foreign_holder();
-  if (!foreign_holder || !position_record_.read().value_or(logs::LogPosition{}).reader.empty()) throw_log_in_use();
+  const std::optional<std::int64_t> foreign_holder = server_.foreign_lock_holder();
+  if (!foreign_holder || !position_record_.read().value_or(logs::LogPosition{}).reader_run_id.empty())
+    throw_log_in_use();
   throw StorageError(ErrorCode::schema, "the lock of slot=" + options_.slot + " is held by connection " +
                                             std::to_string(*foreign_holder) +
                                             ", which is no relay of this database; give this source another slot=");
@@ -45,18 +46,18 @@ void MysqlReader::locate_start_position() {
   require_no_reader_on_other_node();
   bool begins_at_end = false;
   if (!feed_.seek.empty() && feed_.seek != "table") {
-    start_ = history_.seek(feed_.seek);
-    position_.transaction.clear();
-    position_.renamed.clear();
-    position_.shapes.clear();
+    start_ = history_.resolve_seek_target(feed_.seek);
+    position_.last_transaction.clear();
+    position_.former_table_names.clear();
+    position_.table_shapes.clear();
     // MariaDB logs whole seconds.
-    if (server_.uuid().empty()) position_.not_before = std::chrono::floor<std::chrono::seconds>(position_.not_before);
+    if (server_.uuid().empty()) position_.seek_time = std::chrono::floor<std::chrono::seconds>(position_.seek_time);
   } else {
-    if (!position_.at.empty()) follow_position();
-    begins_at_end = position_.at.empty();
+    if (!position_.log_coordinate.empty()) resume_from_position();
+    begins_at_end = position_.log_coordinate.empty();
   }
-  position_.server = server_.uuid();
-  position_.node = server_.node();
+  position_.server_identity = server_.uuid();
+  position_.server_instance = server_.node();
   // Writing the record on a writable replica would give it a transaction that its primary lacks. A source with a
   // durable store can do without the record.
   const bool spares_replica =
@@ -71,26 +72,28 @@ void MysqlReader::locate_start_position() {
 
 // A position of an earlier release lists no members, but has the shapes of the tables that it followed.
 void MysqlReader::record_member_tables() {
-  if (tables_.pattern().empty()) return position_.members.clear();
-  if (!position_.members.empty()) return;
-  const bool has_shapes = position_.listed == Timestamp{} && feed_.seek.empty() && !position_.shapes.empty();
-  for (const auto& [name, shape] : position_.shapes)
-    if (has_shapes && tables_.fits(name)) position_.members.try_emplace(name);
-  if (position_.members.empty())
-    for (const std::string& name : tables_.names()) position_.members.try_emplace(name);
+  if (tables_.pattern().empty()) return position_.followed_tables.clear();
+  if (!position_.followed_tables.empty()) return;
+  const bool has_shapes =
+      position_.tables_listed_at == Timestamp{} && feed_.seek.empty() && !position_.table_shapes.empty();
+  for (const auto& [name, shape] : position_.table_shapes)
+    if (has_shapes && tables_.matches_pattern(name)) position_.followed_tables.try_emplace(name);
+  if (position_.followed_tables.empty())
+    for (const std::string& name : tables_.names()) position_.followed_tables.try_emplace(name);
 }
 
 void MysqlReader::require_no_reader_on_other_node() {
-  if (server_.has_other_primaries() && recorded_position_ && !recorded_position_->reader.empty() &&
-      recorded_position_->reader != feed_.reader && SystemClock{}.now() - recorded_position_->written < kRecordExpiry)
+  if (server_.has_other_primaries() && recorded_position_ && !recorded_position_->reader_run_id.empty() &&
+      recorded_position_->reader_run_id != feed_.reader &&
+      SystemClock{}.now() - recorded_position_->written_at < kRecordExpiry)
     throw_log_in_use();
 }
 
 /// Checks the saved position against this server's log, and sets start_. Clears `position_.at` instead if the reader is
 /// to begin at the end of the log. A read-only server that lacks some of what was read is taken for a replica that will
 /// catch up, while a writable one has lost those commits.
-void MysqlReader::follow_position() {
-  const BinlogHistory::PositionMatch fit = history_.fit(position_);
+void MysqlReader::resume_from_position() {
+  const BinlogHistory::PositionMatch fit = history_.match_position(position_);
   if (!fit.mismatch_reason.empty()) return recover_from_foreign_position(fit);
   if (fit.lacks_last_primarys_gtids && !was_read_only_at_start_ && !feed_.adopts)
     refuse_other_server(kFormerPrimaryReason);
@@ -106,11 +109,11 @@ void MysqlReader::follow_position() {
 void MysqlReader::recover_from_foreign_position(const BinlogHistory::PositionMatch& fit) {
   if (!fit.is_same_server && !is_same_database()) refuse_other_server(fit.mismatch_reason);
   // MariaDB's GTIDs do not reveal a former primary. But its record still names it, from the time when it was followed.
-  if (!fit.is_same_server && !feed_.adopts && recorded_position_ && !recorded_position_->node.empty() &&
-      recorded_position_->node == server_.node())
+  if (!fit.is_same_server && !feed_.adopts && recorded_position_ && !recorded_position_->server_instance.empty() &&
+      recorded_position_->server_instance == server_.node())
     refuse_other_server(kFormerPrimaryReason);
-  if (recorded_position_ && !recorded_position_->at.empty() && !is_position_from_record_)
-    if (const BinlogHistory::PositionMatch earlier = history_.fit(*recorded_position_);
+  if (recorded_position_ && !recorded_position_->log_coordinate.empty() && !is_position_from_record_)
+    if (const BinlogHistory::PositionMatch earlier = history_.match_position(*recorded_position_);
         earlier.mismatch_reason.empty()) {
       position_ = *recorded_position_;
       start_ = earlier.start;
@@ -122,15 +125,16 @@ void MysqlReader::recover_from_foreign_position(const BinlogHistory::PositionMat
   handle_lost_commits();
   recover_from_gap("the position does not fit the server: " + fit.mismatch_reason);
   const std::optional<BinlogPosition> unread =
-      fit.is_same_server ? history_.first_file_after(fit.start.place) : std::nullopt;
-  if (!unread) return position_.at.clear();
+      fit.is_same_server ? history_.first_file_after(fit.start.position) : std::nullopt;
+  if (!unread) return position_.log_coordinate.clear();
   start_ = {*unread};
   invalidate_column_order();
 }
 
 // Call it when a part of the log is skipped, since that part may have had any ALTER TABLE.
 void MysqlReader::invalidate_column_order() {
-  for (auto& [name, shape] : position_.shapes) shape.may_be_altered = shape.may_be_moved = true;
+  for (auto& [name, shape] : position_.table_shapes)
+    shape.may_have_changed_columns = shape.may_have_reordered_columns = true;
 }
 
 // Starts at the end of the log, with a snapshot for the existing rows if those are wanted.
@@ -143,14 +147,14 @@ void MysqlReader::invalidate_column_order() {
 // start.
 void MysqlReader::begin_at_end() {
   std::string locks;
-  position_.shapes.clear();
+  position_.table_shapes.clear();
   for (const std::string& name : tables_.names()) {
-    position_.shapes[name] = {tables_.at(name).facts().columns};
+    position_.table_shapes[name] = {tables_.at(name).facts().columns};
     locks += (locks.empty() ? "LOCK TABLES " : ", ") + tables_.at(name).quoted_name() + " READ";
   }
   std::optional<Connection> locker;
   try {
-    if (position_.reads_existing && !server_.has_prepared_transactions()) {
+    if (position_.reads_existing_rows && !server_.has_prepared_transactions()) {
       auto rows = std::make_unique<Connection>(login_);
       locker.emplace(login_).execute(
           "SET autocommit = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1, wait_timeout = 10");
@@ -168,7 +172,7 @@ void MysqlReader::begin_at_end() {
   locker.reset();
   start_ = {history_.with_file_start_time(server_.log_end())};
   if (tables_.pattern().empty()) require_table();
-  if (!position_.reads_existing) return;
+  if (!position_.reads_existing_rows) return;
   server_.await_logged_transactions();
   open_snapshot();
 }
@@ -176,10 +180,11 @@ void MysqlReader::begin_at_end() {
 void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
   // A new table whose rows are read here has been verified by them, so its next logged row must not count as its first.
   for (const std::string& name : tables_.names())
-    if (position_.unverified.contains(name) && (position_.reads_existing || position_.unread.contains(name)) &&
+    if (position_.unverified_tables.contains(name) &&
+        (position_.reads_existing_rows || position_.unread_tables.contains(name)) &&
         logs::first_row(tables_.at(name))) {
-      position_.members.try_emplace(name);
-      position_.unverified.erase(name);
+      position_.followed_tables.try_emplace(name);
+      position_.unverified_tables.erase(name);
     }
   if (!rows) rows = std::make_unique<Connection>(login_);
   // MySQL sorts rows together with their JSON, and fails on a row that exceeds the sort buffer. It allocates the buffer
@@ -188,11 +193,11 @@ void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
   rows->execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
   rows->execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
   const int socket = rows->handle()->net.fd;
-  read_table({std::move(rows), socket});
+  begin_table_read({std::move(rows), socket});
 }
 
 void MysqlReader::check_replication_problem() {
-  const std::optional<Finding> seen = server_.replication_problem(position_.transaction);
+  const std::optional<Finding> seen = server_.replication_problem(position_.last_transaction);
   trouble_ = seen ? seen->detail + "; " + seen->advice : "";
 }
 
@@ -202,7 +207,8 @@ void MysqlReader::check_server() {
     throw StorageError(ErrorCode::unavailable, std::string("the server has ") +
                                                    (was_read_only_at_start_ ? "been promoted" : "become read-only"));
   check_replication_problem();
-  if (is_replica_behind_position_) is_replica_behind_position_ = !server_.unexecuted_gtids(start_.place.gtids).empty();
+  if (is_replica_behind_position_)
+    is_replica_behind_position_ = !server_.unexecuted_gtids(start_.position.gtids).empty();
   renew_position_record();
 }
 

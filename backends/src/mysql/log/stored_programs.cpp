@@ -28,11 +28,11 @@ bool may_be_in_catalogue(const std::string& name) {
 }  // namespace
 
 bool StoredPrograms::may_cause_insert_into(std::set<WriteOrCall> actions, const FollowedTable& table) {
-  if (triggered_actions_cache_.size() > kMaxCachedActions) forget();
+  if (triggered_actions_cache_.size() > kMaxCachedActions) clear_cache();
   for (std::vector<WriteOrCall> open(actions.begin(), actions.end()); !open.empty();) {
     const WriteOrCall action = std::move(open.back());
     open.pop_back();
-    if (action.verb == "insert" && table.is(action.database, action.name)) return true;
+    if (action.verb == "insert" && table.matches(action.database, action.name)) return true;
     for (const WriteOrCall& next : triggered_actions_of(action))
       if (actions.insert(next).second) open.push_back(next);
   }

@@ -16,7 +16,7 @@ class StoredPrograms {
 
   /// Returns whether an insert into the table follows from one of the actions, at any depth.
   [[nodiscard]] bool may_cause_insert_into(std::set<WriteOrCall> actions, const FollowedTable& table);
-  void forget() { triggered_actions_cache_.clear(); }
+  void clear_cache() { triggered_actions_cache_.clear(); }
 
  private:
   [[nodiscard]] const std::set<WriteOrCall>& triggered_actions_of(const WriteOrCall& action);

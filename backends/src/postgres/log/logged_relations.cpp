@@ -111,7 +111,8 @@ constexpr std::string_view kIsPartitionOfSql =
 std::int64_t as_bigint(std::uint64_t number) { return static_cast<std::int64_t>(number); }
 
 /// Returns the mapping's columns that the relation has if `are_there` is true, and otherwise those that it lacks.
-std::vector<std::string> mapped_columns(const logs::LogTable& table, const Relation& relation, bool are_there) {
+std::vector<std::string> mapped_columns_by_presence(const logs::LogTable& table, const Relation& relation,
+                                                    bool are_there) {
   std::vector<std::string> names;
   for (const logs::Column& column : table.facts().columns) {
     const auto is_it = [&](const Relation::Column& one) { return one.name == column.name; };
@@ -133,12 +134,12 @@ LoggedRelations::LoggedRelations(Statements& statements, const logs::LogOptions&
 
 // A single table is the relation that has last had its name: it is followed through a rename, until another one takes
 // its place. The server describes a relation again after each change, also after it was attached or detached.
-void LoggedRelations::describe(Relation relation, const std::string& single) {
+void LoggedRelations::handle_relation_message(Relation relation, const std::string& single) {
   const std::uint64_t oid = relation.oid;
   if (tables_.pattern().empty() && relation.name == single && std::exchange(position_.table_oid, oid) != oid) {
     for (auto& one : described_relations_) one.second.is_classified = false;
     position_.last_bulk_removal =
-        std::max(position_.last_bulk_removal, kServerEpoch + Duration{reader_context_.transaction.time});
+        std::max(position_.last_bulk_removal, kServerEpoch + Duration{reader_context_.transaction.commit_time_micros});
   }
   DescribedRelation& known = described_relations_[oid];
   if (known.relation != relation || !known.followed || known.followed->has_unknown_parent)
@@ -153,7 +154,7 @@ void LoggedRelations::clear() {
 bool LoggedRelations::is_followed_table(std::uint64_t oid) const {
   if (tables_.pattern().empty()) return oid == position_.table_oid;
   const auto found = described_relations_.find(oid);
-  return found != described_relations_.end() && !is_child(oid) && tables_.fits(found->second.relation.name);
+  return found != described_relations_.end() && !is_child(oid) && tables_.matches_pattern(found->second.relation.name);
 }
 
 // A relation is classified at its first row, not at its description, because the server also describes partitions whose
@@ -171,7 +172,7 @@ const LoggedRelations::FollowedRelation* LoggedRelations::followed_relation_of(s
   // The children of one table may have their columns in different orders.
   if (std::vector<Relation::Column>& bound = bound_columns_by_table_[one.followed->name];
       bound != one.relation.columns) {
-    tables_.at(one.followed->name).bind(one.followed->columns);
+    tables_.at(one.followed->name).bind_columns(one.followed->columns);
     bound = one.relation.columns;
   }
   return &*one.followed;
@@ -201,15 +202,16 @@ std::optional<LoggedRelations::FollowedRelation> LoggedRelations::classify(const
   const bool is_single = tables_.pattern().empty();
   if (is_single && is_followed_table(relation.oid)) return make_followed_relation(relation, "");
   const auto is_suspended = [&](const std::string& name) {
-    const auto found = position_.suspended.find(name);
-    return found != position_.suspended.end() &&
+    const auto found = position_.suspended_tables.find(name);
+    return found != position_.suspended_tables.end() &&
            found->second != static_cast<std::uint64_t>(logs::SuspensionReason::unknown_parent);
   };
   if (const std::optional<std::string> parent = parent_of(relation)) {
     if (is_suspended(*parent)) return std::nullopt;
     FollowedRelation followed = make_followed_relation(relation, *parent);
-    const auto attached = position_.attached.find(std::to_string(relation.oid));
-    if (attached != position_.attached.end()) followed.attached = static_cast<std::uint32_t>(attached->second);
+    const auto attached = position_.attach_xid_by_child.find(std::to_string(relation.oid));
+    if (attached != position_.attach_xid_by_child.end())
+      followed.attach_xid = static_cast<std::uint32_t>(attached->second);
     return followed;
   }
   if (is_suspended(relation.name)) return std::nullopt;
@@ -232,8 +234,8 @@ std::optional<LoggedRelations::FollowedRelation> LoggedRelations::classify(const
 // parent, but a column that was added or renamed after the rows were written proves nothing.
 bool LoggedRelations::lacks_mapped_column(const Relation& relation) {
   const logs::LogTable& table = tables_.any_table();
-  if (mapped_columns(table, relation, true).empty()) return true;
-  const std::vector<std::string> absent = mapped_columns(table, relation, false);
+  if (mapped_columns_by_presence(table, relation, true).empty()) return true;
+  const std::vector<std::string> absent = mapped_columns_by_presence(table, relation, false);
   if (absent.empty()) return false;
   const std::string name = table.quoted_name();
   const auto oid = static_cast<std::uint64_t>(first_integer(statements_.get(kTableOidSql).add(name)).value_or(0));
@@ -248,15 +250,15 @@ bool LoggedRelations::has_other_parent(const Relation& relation) {
   const auto is_late = first_integer(statements_.get(kAttachedSinceXidSql).add(xid, as_bigint(relation.oid)));
   if (is_late == 1 && may_log_rows_under_other_names_ && !tables_.is_listed_in("other_tables", relation.name))
     reader_context_.warn("the rows of " + relation.name +
-                         " are passed over, since it has been attached to another table than '" + tables_.label() +
-                         "'");
+                         " are passed over, since it has been attached to another table than '" +
+                         tables_.name_or_pattern() + "'");
   return is_late.has_value();
 }
 
 // Detaching a child rewrites the catalogue rows of all its inherited columns. So one unchanged column proves that the
 // relation has not been detached.
 bool LoggedRelations::may_have_been_child(const Relation& relation) {
-  const std::vector<std::string> shared = mapped_columns(tables_.any_table(), relation, true);
+  const std::vector<std::string> shared = mapped_columns_by_presence(tables_.any_table(), relation, true);
   if (std::ranges::find_first_of(shared, unchanged_columns(relation.oid)) != shared.end()) return false;
   const std::string schema = relation.name.substr(0, relation.name.find('.'));
   if (first_integer(statements_.get(kIsExtensionSchemaSql).add(schema)) != 0) return false;
@@ -278,7 +280,7 @@ bool LoggedRelations::fits_older_partition(const FollowedRelation& followed, std
   for (std::size_t at = 0; at < values.size(); ++at) {
     const logs::Column* const column = table.facts().column(followed.columns[at].name);
     if (column == nullptr) continue;
-    columns.push_back(table.server().typed_parameter_sql(*column) + " AS " + dialect().quoted(column->name));
+    columns.push_back(table.server_traits().typed_parameter_sql(*column) + " AS " + dialect().quoted(column->name));
     parameters.emplace_back(values[at]);
   }
   if (bounds.empty() || columns.empty()) return false;
@@ -317,14 +319,16 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupR
       files[row.table] = backends::rows_of(query, [](const Statement& one) {
         return RelationFile{one.count(0), one.count(1), one.integer(2) != 0};
       });
-      const auto member = position_.members.find(row.table);
-      is_same_table[row.table] = first_integer(statements_.get(kTableOidSql).add(name)) ==
-                                 as_bigint(member == position_.members.end() ? position_.table_oid : member->second);
+      const auto member = position_.followed_tables.find(row.table);
+      is_same_table[row.table] =
+          first_integer(statements_.get(kTableOidSql).add(name)) ==
+          as_bigint(member == position_.followed_tables.end() ? position_.table_oid : member->second);
     }
     const bool is_undisturbed =
-        position_.last_bulk_removal == Timestamp{} || position_.last_bulk_removal < row.recorded.written;
-    const auto moved = position_.rewritten_relation_files.find(row.recorded.file);
-    std::string_view recorded = moved == position_.rewritten_relation_files.end() ? row.recorded.file : moved->second;
+        position_.last_bulk_removal == Timestamp{} || position_.last_bulk_removal < row.recorded_info.written_at;
+    const auto moved = position_.rewritten_relation_files.find(row.recorded_info.storage_file);
+    std::string_view recorded =
+        moved == position_.rewritten_relation_files.end() ? row.recorded_info.storage_file : moved->second;
     const auto oid = detail::parse_number<std::uint64_t>(detail::cut_word(recorded, '.'));
     const auto number = detail::parse_number<std::uint64_t>(recorded);
     // The number of a relation's first file equals its OID.
@@ -349,7 +353,7 @@ std::string LoggedRelations::followed_table_oid_list() const {
 // and a user-defined type by the table's current definition. Any other is read as text.
 LoggedRelations::FollowedRelation LoggedRelations::make_followed_relation(const Relation& relation,
                                                                           const std::string& name) {
-  FollowedRelation followed{.name = name, .relation = relation.name};
+  FollowedRelation followed{.name = name, .own_name = relation.name};
   const logs::LogTable& table = tables_.reload_table(name);
   bound_columns_by_table_.erase(name);
   for (const auto& [column, oid] : relation.columns) {
@@ -361,7 +365,7 @@ LoggedRelations::FollowedRelation LoggedRelations::make_followed_relation(const 
   }
   // A column that was added after the row was written counts as NULL. An unchanged column had a value that the log
   // omits.
-  const std::vector<std::string> absent = mapped_columns(table, relation, false);
+  const std::vector<std::string> absent = mapped_columns_by_presence(table, relation, false);
   if (absent.empty()) return followed;
   if (const auto lost = std::ranges::find_first_of(absent, unchanged_columns(relation.oid)); lost != absent.end())
     followed.flaw = "the log lacks the column " + *lost + ", as when the publication has a list of columns";
@@ -388,7 +392,7 @@ void LoggedRelations::refresh_children() {
   std::map<std::uint64_t, ChildRelation> now;
   std::uint64_t unseen = 0;
   Timestamp time{};
-  const auto attached_before = std::exchange(position_.attached, {});
+  const auto attached_before = std::exchange(position_.attach_xid_by_child, {});
   followed_table_oids_.clear();
   may_log_rows_under_other_names_ = false;
   Statement& families = statements_.get(kTablesWithDescendantsSql);
@@ -403,7 +407,7 @@ void LoggedRelations::refresh_children() {
     time = logs::time_of(row->count(6));
     // A child that was detached and attached again has had events before.
     if (!row->is_null(5) && (!is_child(oid) || attached_before.contains(std::to_string(oid))))
-      position_.attached[std::to_string(oid)] = row->count(5);
+      position_.attach_xid_by_child[std::to_string(oid)] = row->count(5);
   }
   for (const auto& [oid, child] : children_) {
     const bool has_left =
@@ -433,13 +437,14 @@ void LoggedRelations::forget_children_before_horizon() {
 
 /// Returns the cluster and the followed table. The recorded OIDs are valid only while both stay the same.
 std::string LoggedRelations::saved_children_heading() const {
-  return position_.server.substr(0, position_.server.find(' ')) + logs::encode_word(position_.table);
+  return position_.server_identity.substr(0, position_.server_identity.find(' ')) +
+         logs::encode_word(position_.table_or_pattern);
 }
 
-// LogPosition::children is a list of words: saved_children_heading(), and then each table's name followed by the OIDs
-// of its children.
+// LogPosition::child_relations is a list of words: saved_children_heading(), and then each table's name followed by the
+// OIDs of its children.
 void LoggedRelations::load_saved_children() {
-  std::string_view words = position_.children;
+  std::string_view words = position_.child_relations;
   if (detail::cut_word(words) != saved_children_heading()) return;
   for (std::string table; !words.empty();) {
     const std::string_view word = detail::cut_word(words);
@@ -453,8 +458,8 @@ void LoggedRelations::load_saved_children() {
 void LoggedRelations::save_children() {
   std::map<std::string, std::string> oids_by_table;
   for (const auto& [oid, child] : children_) oids_by_table[child.table] += ' ' + std::to_string(oid);
-  position_.children = children_.empty() ? "" : saved_children_heading();
-  for (const auto& [table, oids] : oids_by_table) position_.children += ' ' + logs::encode_word(table) + oids;
+  position_.child_relations = children_.empty() ? "" : saved_children_heading();
+  for (const auto& [table, oids] : oids_by_table) position_.child_relations += ' ' + logs::encode_word(table) + oids;
 }
 
 }  // namespace waybill::postgres

@@ -26,10 +26,10 @@ class LoggedRelations {
     std::string name;  ///< The followed table's name in LogTables.
     std::vector<logs::Column> columns{};
     std::string flaw{};              ///< Says why its rows can't become events, or is empty.
-    std::string relation{};          ///< The relation's own name, as SCHEMA.TABLE.
+    std::string own_name{};          ///< The relation's own name, as SCHEMA.TABLE.
     bool has_unknown_parent{false};  ///< The relation may have been a child of that table, or an unrelated table.
     /// The transaction that attached it, or 0. Older rows may be from before it was a child.
-    std::uint32_t attached{0};
+    std::uint32_t attach_xid{0};
   };
 
   /// What this class needs from the log's reader.
@@ -39,13 +39,13 @@ class LoggedRelations {
     std::function<void(std::string)> warn;
   };
 
-  /// The object keeps these members of the position up to date: `table_oid`, `children`, `attached`,
+  /// The object keeps these members of the position up to date: `table_oid`, `children`, `attach_xid`,
   /// `last_bulk_removal` and `rewritten_relation_files`.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
                   logs::LogPosition& position, ReaderContext reader);
 
   /// Takes a Relation message. `single` is SCHEMA.TABLE of the followed table, unless there is a pattern.
-  void describe(Relation relation, const std::string& single);
+  void handle_relation_message(Relation relation, const std::string& single);
   /// Forgets all Relation messages. Call it when a new stream begins.
   void clear();
   /// Returns the followed table to which a row of this relation belongs, and binds that table to the relation's
@@ -100,7 +100,7 @@ class LoggedRelations {
   logs::LogPosition& position_;
   const ReaderContext reader_context_;
   std::map<std::uint64_t, DescribedRelation> described_relations_;
-  /// The columns that were last passed to LogTable::bind() for each followed table.
+  /// The columns that were last passed to LogTable::bind_columns() for each followed table.
   std::map<std::string, std::vector<Relation::Column>> bound_columns_by_table_;
   std::set<std::uint64_t> followed_table_oids_;  ///< The OIDs of the followed tables at the last refresh_children().
   std::map<std::uint64_t, ChildRelation> children_;

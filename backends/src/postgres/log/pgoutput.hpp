@@ -22,8 +22,8 @@ struct Relation {
 };
 
 struct BeginMessage {
-  std::uint64_t commit;  ///< The place of the transaction's commit in the log.
-  std::int64_t time;     ///< Microseconds since 2000.
+  std::uint64_t commit_lsn;         ///< The place of the transaction's commit in the log.
+  std::int64_t commit_time_micros;  ///< Microseconds since 2000.
   std::uint32_t xid;
 };
 

@@ -23,7 +23,7 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
     Connection connection(login_);
     if (!take_reader_lock(connection, options_.slot)) throw_removal_while_in_use();
     std::vector<std::string> removed = ReplicationSlot(connection.statements(), options_).remove();
-    if (std::string place = position_record_in(connection).forget(); !place.empty())
+    if (std::string place = position_record_in(connection).remove(); !place.empty())
       removed.push_back(std::move(place));
     return removed;
   }
@@ -42,7 +42,7 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
 
  private:
   [[nodiscard]] logs::PositionRecord position_record_in(Connection& connection) const {
-    return {connection, options_, log_server().record};
+    return {connection, options_, log_server().record_sql};
   }
 
   void add_doctor_findings(std::vector<Finding>& findings) const override {
@@ -54,8 +54,8 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
     if (const std::string creation_obstacle = record.creation_obstacle(); !creation_obstacle.empty())
       findings.push_back(logs::missing_record_finding(creation_obstacle));
     logs::LogTables tables(connection.statements(), options_, log_server().table);
-    if (recorded) tables.set_suspended(recorded->suspended);
-    const auto needed = slot.requirements(tables, recorded.has_value());
+    if (recorded) tables.set_suspended(recorded->suspended_tables);
+    const auto needed = slot.check_requirements(tables, recorded.has_value());
     findings.insert(findings.begin(), needed.begin(), needed.end());
     std::optional<ReplicationConnection> stream;
     if (connection.is_pooled()) open_replication_connection(stream, login_, true);

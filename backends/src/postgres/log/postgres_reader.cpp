@@ -73,16 +73,16 @@ Lsn end_of_log(Connection& connection) {
 void PostgresReader::open_stream() {
   if (stream_->is_streaming()) return;
   target_end_lsn_ = parse_lsn(stream_->run("IDENTIFY_SYSTEM").at(2));
-  stream_->stream(slot_.name(), slot_.publication(), earliest_lsn(read_up_to_lsn_, position_.resumed));
+  stream_->stream(slot_.name(), slot_.publication(), earliest_lsn(read_up_to_lsn_, position_.resumed_table_lsns));
 }
 
 // The status message here confirms no position. It still reports what was received, which a server that is shutting
 // down waits for.
-bool PostgresReader::advance(Duration wait) try {
+bool PostgresReader::process_next_message(Duration wait) try {
   if (has_publication_gap_ && read_up_to_lsn_ >= target_end_lsn_ && !is_in_transaction_)
     return recover_from_publication_gap(false), true;
   if (has_pending_join_step_ && read_up_to_lsn_ >= target_end_lsn_ && !is_in_transaction_ && !is_reading_table() &&
-      position_.resumed.empty())
+      position_.resumed_table_lsns.empty())
     return continue_joining(), true;
   if (steady_time() - keepalive_requested_at_ >= options_.settings.timeout / 8) {
     stream_->send_status(received_lsn_, 0, true);
@@ -95,7 +95,7 @@ bool PostgresReader::advance(Duration wait) try {
   // Before version 18, the slot fails on a change that was written while the publication did not exist.
   if (!error.traits().is_object_missing || stream_->is_streaming() || session().is_read_only()) throw;
   publication_coverage_ = slot_.coverage(tables_);
-  if (!publication_coverage_.missing.empty()) throw;
+  if (!publication_coverage_.unpublished_tables.empty()) throw;
   recover_from_publication_gap(true);
   return true;
 }
@@ -122,8 +122,8 @@ void PostgresReader::handle_stream_message(std::string_view bytes) {
 
 /// Notes that the stream has delivered all transactions before `place`.
 void PostgresReader::advance_read_position(Lsn place) {
-  if (place >= read_up_to_lsn_) position_.resumed.clear();
-  for (auto& [name, from] : position_.resumed) from = std::max(from, place);
+  if (place >= read_up_to_lsn_) position_.resumed_table_lsns.clear();
+  for (auto& [name, from] : position_.resumed_table_lsns) from = std::max(from, place);
   read_up_to_lsn_ = std::max(read_up_to_lsn_, place);
 }
 
@@ -134,9 +134,9 @@ void PostgresReader::handle_pgoutput_message(ByteReader& message) {
   const std::uint8_t kind = message.byte();
   if (kind == 'B') {
     last_begin_ = read_begin(message);
-    if (has_publication_gap_ && !xid_precedes(last_begin_.xid, publication_coverage_.since))
+    if (has_publication_gap_ && !xid_precedes(last_begin_.xid, publication_coverage_.last_change_xid))
       return recover_from_publication_gap(false);
-    set_current_transaction(lsn_text(last_begin_.commit), kServerEpoch + Duration{last_begin_.time});
+    set_current_transaction(lsn_text(last_begin_.commit_lsn), kServerEpoch + Duration{last_begin_.commit_time_micros});
     is_in_transaction_ = true;
   } else if (kind == 'C') {
     message.bytes(9);
@@ -146,22 +146,22 @@ void PostgresReader::handle_pgoutput_message(ByteReader& message) {
     Relation relation = read_relation(message);
     if (!tables_.pattern().empty())
       notice_table_in_log(relations_.parent_of(relation).value_or(relation.name), relation.oid);
-    relations_.describe(std::move(relation), single_table_.name);
+    relations_.handle_relation_message(std::move(relation), single_table_.name);
   } else if (kind == 'I') {
     handle_insert_message(message);
   } else if (kind == 'T') {
-    for (message.bytes(5); !message.empty();) take_truncation(message.big_endian(4));
+    for (message.bytes(5); !message.empty();) handle_truncated_relation(message.big_endian(4));
   } else if (kIgnoredMessageTypes.find(static_cast<char>(kind)) == std::string_view::npos) {
     logs::throw_corrupt_log_message("a change is of the unknown kind " + std::to_string(kind));
   }
 }
 
 // After a child is truncated its keys may be used again too, but the rows of the table's other children remain.
-void PostgresReader::take_truncation(std::uint64_t oid) {
+void PostgresReader::handle_truncated_relation(std::uint64_t oid) {
   if (!relations_.is_followed_table(oid) && !relations_.is_child(oid)) return;
   const LoggedRelations::FollowedRelation* followed = relations_.followed_relation_of(oid);
   if (followed != nullptr && !accept_or_defer_change(followed->name)) return;
-  const Timestamp time = kServerEpoch + Duration{last_begin_.time};
+  const Timestamp time = kServerEpoch + Duration{last_begin_.commit_time_micros};
   position_.last_bulk_removal = std::max(position_.last_bulk_removal, time);
   if (relations_.is_followed_table(oid) && followed != nullptr) handle_truncation(followed->name, time);
   if (relations_.is_child(oid)) start_new_key_generation(time);
@@ -179,19 +179,20 @@ void PostgresReader::handle_insert_message(ByteReader& message) {
   if (values_.size() != followed.columns.size())
     logs::throw_corrupt_log_message("a row has other columns than its table");
   const bool has_unknown_parent =
-      followed.has_unknown_parent || (followed.attached != 0 && xid_precedes(last_begin_.xid, followed.attached));
-  if (has_unknown_parent && !tables_.is_listed_in("own_tables", followed.relation)) {
+      followed.has_unknown_parent || (followed.attach_xid != 0 && xid_precedes(last_begin_.xid, followed.attach_xid));
+  if (has_unknown_parent && !tables_.is_listed_in("own_tables", followed.own_name)) {
     if (proves_unrelated_table(oid, followed)) return;
-    suspend_table(followed.relation, logs::SuspensionReason::unknown_parent);
+    suspend_table(followed.own_name, logs::SuspensionReason::unknown_parent);
   }
-  if (!accept_or_defer_change(has_unknown_parent ? followed.relation : followed.name)) return skip_row();
-  if (position_.unverified.contains(followed.name)) await_own_commit();  // The verification also queries the table.
-  if (add_row(decode(followed), values_, followed.flaw) &&
+  if (!accept_or_defer_change(has_unknown_parent ? followed.own_name : followed.name)) return skip_row();
+  // The verification also queries the table.
+  if (position_.unverified_tables.contains(followed.name)) await_current_commit();
+  if (add_row(decode_values(followed), values_, followed.flaw) &&
       (awaited_xids_.empty() || awaited_xids_.back() != last_begin_.xid))
     awaited_xids_.push_back(last_begin_.xid);
 }
 
-logs::LogTable& PostgresReader::decode(const LoggedRelations::FollowedRelation& followed) {
+logs::LogTable& PostgresReader::decode_values(const LoggedRelations::FollowedRelation& followed) {
   logs::LogTable& table = tables_.at(followed.name);
   value_buffers_.resize(values_.size());
   for (std::size_t at = 0; at < values_.size(); ++at)
@@ -203,13 +204,13 @@ logs::LogTable& PostgresReader::decode(const LoggedRelations::FollowedRelation& 
 // Returns whether a relation with an unknown parent is an unrelated table after all. Even if it has been dropped, its
 // first row can show that: the row fits another partition, or the outbox has the same row, so this one is a copy.
 bool PostgresReader::proves_unrelated_table(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed) {
-  if (tables_.is_listed_in("other_tables", followed.relation)) return true;
-  if (!followed.has_unknown_parent || suspension_reason_of(followed.relation) == logs::SuspensionReason::unknown_parent)
+  if (tables_.is_listed_in("other_tables", followed.own_name)) return true;
+  if (!followed.has_unknown_parent || suspension_reason_of(followed.own_name) == logs::SuspensionReason::unknown_parent)
     return false;
   if (!relations_.fits_older_partition(followed, values_)) {
-    logs::LogTable& table = decode(followed);
-    if (!is_row_in_other_followed_table(logs::sample_of(table, values_, table.row_of(values_, std::nullopt, {})),
-                                        followed.relation))
+    logs::LogTable& table = decode_values(followed);
+    if (!is_row_in_other_followed_table(logs::sample_of(table, values_, table.map_row(values_, std::nullopt, {})),
+                                        followed.own_name))
       return false;
   }
   relations_.mark_unrelated(oid);
@@ -220,24 +221,25 @@ bool PostgresReader::proves_unrelated_table(std::uint64_t oid, const LoggedRelat
 // With `skips_log`, the stream continues at the end of the log, because the slot can't decode what lies before.
 void PostgresReader::recover_from_publication_gap(bool skips_log) {
   open_replication_connection(stream_, login_, session().is_pooled());
-  if (skips_log) read_up_to_lsn_ = std::max(read_up_to_lsn_, ServerIdentity::of(*stream_).end);
+  if (skips_log) read_up_to_lsn_ = std::max(read_up_to_lsn_, ServerIdentity::of(*stream_).flushed_lsn);
   if (skips_log) discard_deferred_rows();
   await_open_transactions();
   has_publication_gap_ = is_in_transaction_ = false;
   relations_.clear();
   horizon_candidates_.clear();
-  position_.publication = publication_coverage_.text();
-  recover_from_gap("table '" + tables_.label() +
+  position_.publication_coverage = publication_coverage_.text();
+  recover_from_gap("table '" + tables_.name_or_pattern() +
                    "' was not in its publication for a while, as after one was made anew");
   add_horizon_candidate();
   has_pending_join_step_ = has_joining_tables();
-  if (position_.reads_existing) open_snapshot({});
+  if (position_.reads_existing_rows) open_snapshot({});
 }
 
 bool PostgresReader::update_position() {
-  position_.at = lsn_text(read_up_to_lsn_);
-  if (!position_.deferred.empty()) horizon_candidates_.clear();  // The horizon must stay before the deferred rows.
-  for (; !is_reading_table() && !horizon_candidates_.empty() && horizon_candidates_.front().end <= read_up_to_lsn_;
+  position_.log_coordinate = lsn_text(read_up_to_lsn_);
+  // The horizon must stay before the deferred rows.
+  if (!position_.deferred_table_lsns.empty()) horizon_candidates_.clear();
+  for (; !is_reading_table() && !horizon_candidates_.empty() && horizon_candidates_.front().end_lsn <= read_up_to_lsn_;
        horizon_candidates_.pop_front()) {
     position_.transaction_id_horizon = horizon_candidates_.front().transaction_id_horizon;
     relations_.forget_children_before_horizon();
@@ -251,12 +253,13 @@ void PostgresReader::check_server() {
   relations_.refresh_children();
   add_horizon_candidate();
   const ReplicationSlot::PublicationCoverage now = slot_.coverage(tables_);
-  if (!now.missing.empty() || now.may_have_gap_since(publication_coverage_.text())) {
+  if (!now.unpublished_tables.empty() || now.may_have_gap_since(publication_coverage_.text())) {
     horizon_candidates_.clear();
-    throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
+    throw StorageError(ErrorCode::schema,
+                       "table '" + tables_.name_or_pattern() + "' is no longer in its publication as it was");
   }
   if (has_publication_gap_) return;
-  tables_.pattern().empty() ? position_.unread.clear() : discover_new_tables();
+  tables_.pattern().empty() ? position_.unread_tables.clear() : discover_new_tables();
   if (!has_joining_tables()) return;
   horizon_candidates_.clear();  // The horizon must stay before the unread rows of the joining tables.
   if (!std::exchange(has_pending_join_step_, true)) target_end_lsn_ = end_of_log(session());
@@ -289,8 +292,8 @@ LogLag PostgresReader::lag() const {
           retained_wal_bytes_};
 }
 
-Timestamp PostgresReader::last_commit() const {
-  return last_begin_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{last_begin_.time};
+Timestamp PostgresReader::last_commit_time() const {
+  return last_begin_.commit_lsn == 0 ? Timestamp{} : kServerEpoch + Duration{last_begin_.commit_time_micros};
 }
 
 Lsn PostgresReader::recorded_confirmed_lsn() const {
@@ -302,15 +305,16 @@ Lsn PostgresReader::recorded_confirmed_lsn() const {
 // Advances the slot to `safe`, a position whose events are stored or delivered, so that the server may discard the log
 // before it. The slot stays before any rows that are deferred or being read again. If a store keeps the position, the
 // new LSN is first written into the record.
-void PostgresReader::release(const logs::LogPosition& safe) {
-  const Lsn lsn = earliest_lsn(earliest_lsn(parse_lsn(safe.at), safe.deferred), safe.resumed);
+void PostgresReader::release_log_before(const logs::LogPosition& safe) {
+  const Lsn lsn =
+      earliest_lsn(earliest_lsn(parse_lsn(safe.log_coordinate), safe.deferred_table_lsns), safe.resumed_table_lsns);
   if (!may_advance_slot(safe, position_, slot_lsn_at_start_)) return;
   if (std::exchange(has_marker_slot_, false)) slot_.drop_marker_slot();
   if (position_keeper_ == PositionKeeper::caller && recorded_position_ && position_record_.is_in_database() &&
       !has_signed_off_) {
     // After a restore, only the record can tell how far the slot had come, and so whether it is still the same slot.
     const Lsn released_lsn = recorded_confirmed_lsn();
-    if (parse_lsn(safe.transaction) < released_lsn && lsn < released_lsn + kMinIdleSlotAdvanceBytes) return;
+    if (parse_lsn(safe.last_transaction) < released_lsn && lsn < released_lsn + kMinIdleSlotAdvanceBytes) return;
     logs::LogPosition record = *recorded_position_;
     record.released_lsn = lsn_text(lsn) + ' ' + server_.text();
     write_position_record(std::move(record));
@@ -319,13 +323,13 @@ void PostgresReader::release(const logs::LogPosition& safe) {
   stream_->send_status(received_lsn_, lsn, false);
   // With synchronous_standby_names = '*', commits may wait for any reader whose last status confirms something.
   stream_->send_status(received_lsn_, 0, false);
-  if (!has_signed_off_ || !recorded_position_ || !recorded_position_->is_complete) return;
+  if (!has_signed_off_ || !recorded_position_ || !recorded_position_->was_drained_at_stop) return;
   // The slot is now ahead of the record. If its restart_lsn is too, the next reader would conclude that the slot was
   // dropped and created again, so the record is moved forward.
   stream_.reset();
-  if (slot_.state().restart_lsn <= parse_lsn(recorded_position_->at)) return;
+  if (slot_.state().restart_lsn <= parse_lsn(recorded_position_->log_coordinate)) return;
   logs::LogPosition record = *recorded_position_;
-  record.at = safe.at;
+  record.log_coordinate = safe.log_coordinate;
   write_position_record(std::move(record));
 }
 
@@ -334,13 +338,13 @@ bool PostgresReader::target_end_of_log() {
   return !has_publication_gap_;
 }
 
-void PostgresReader::await_own_commit() {
+void PostgresReader::await_current_commit() {
   awaited_xids_.push_back(last_begin_.xid);
-  await_commits();
+  await_commits_visible();
 }
 
 // A commit is in the log before its rows are visible, and long before if it waits for a standby.
-void PostgresReader::await_commits() {
+void PostgresReader::await_commits_visible() {
   const Duration until = steady_time() + options_.settings.timeout;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds{2})) {
     const std::string snapshot = first_text(connection_->statements().get(kCurrentSnapshotSql)).value_or("");

@@ -31,14 +31,14 @@ class PostgresReader final : public logs::LogReader {
   }
 
  private:
-  /// A candidate for the horizon. Once the stream has reached `end`, it has had all transactions below
+  /// A candidate for the horizon. Once the stream has reached `end_lsn`, it has had all transactions below
   /// `transaction_id_horizon`.
   struct HorizonCandidate {
     std::uint64_t transaction_id_horizon;
-    Lsn end;
+    Lsn end_lsn;
   };
 
-  /// A table that matches the pattern, and is not among LogPosition::members yet.
+  /// A table that matches the pattern, and is not among LogPosition::followed_tables yet.
   struct JoiningTable {
     std::uint64_t oid{0};
     std::string obstacle{};                             ///< Says why it can't be followed, or is empty.
@@ -50,13 +50,13 @@ class PostgresReader final : public logs::LogReader {
   void warn_of_unlogged_rows(const std::vector<Finding>& findings);
   void locate_start_position() override;
   /// The next four return why rows may be missing between the position and what the slot will send, or an empty text.
-  [[nodiscard]] std::string follow_position(const ReplicationSlot::State& state);
-  [[nodiscard]] std::string follow_into_other_cluster(const ReplicationSlot::State& state);
+  [[nodiscard]] std::string resume_from_position(const ReplicationSlot::State& state);
+  [[nodiscard]] std::string resume_in_other_cluster(const ReplicationSlot::State& state);
   [[nodiscard]] std::string gap_before_slot(const ReplicationSlot::State& state, const SharedHistory& history) const;
   [[nodiscard]] std::string begin_without_position(const ReplicationSlot::State& state);
   void seek(const ReplicationSlot::State& state);
   void register_or_create_marker(const ReplicationSlot::State& state);
-  [[nodiscard]] bool publish();
+  [[nodiscard]] bool publish_and_detect_gap();
   [[nodiscard]] std::string create_slot();
   void open_snapshot(const std::string& name);
   void await_open_transactions();
@@ -82,13 +82,13 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] bool has_gap_ahead() const override { return has_publication_gap_; }
 
   void open_stream() override;
-  bool advance(Duration wait) override;
+  bool process_next_message(Duration wait) override;
   void handle_stream_message(std::string_view bytes);
   void handle_pgoutput_message(logs::ByteReader& message);
   void handle_insert_message(logs::ByteReader& message);
   [[nodiscard]] bool proves_unrelated_table(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed);
-  [[nodiscard]] logs::LogTable& decode(const LoggedRelations::FollowedRelation& followed);
-  void take_truncation(std::uint64_t oid);
+  [[nodiscard]] logs::LogTable& decode_values(const LoggedRelations::FollowedRelation& followed);
+  void handle_truncated_relation(std::uint64_t oid);
   void recover_from_publication_gap(bool skips_log);
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
   bool update_position() override;
@@ -101,13 +101,13 @@ class PostgresReader final : public logs::LogReader {
     return relations_.were_deleted(missing);
   }
   [[nodiscard]] LogLag lag() const override;
-  [[nodiscard]] Timestamp last_commit() const override;
-  void release(const logs::LogPosition& safe) override;
+  [[nodiscard]] Timestamp last_commit_time() const override;
+  void release_log_before(const logs::LogPosition& safe) override;
   /// Returns the place up to which the record says that the slot was advanced on this server, or 0.
   [[nodiscard]] Lsn recorded_confirmed_lsn() const;
   bool target_end_of_log() override;
-  void await_commits() override;
-  void await_own_commit();
+  void await_commits_visible() override;
+  void await_current_commit();
   [[nodiscard]] Connection& session() const { return static_cast<Connection&>(*connection_); }
 
   const PostgresOptions login_;
@@ -124,7 +124,7 @@ class PostgresReader final : public logs::LogReader {
       options_,
       tables_,
       position_,
-      {last_begin_, [this] { await_own_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
+      {last_begin_, [this] { await_current_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
   std::map<std::string, JoiningTable> joining_tables_;
   bool has_pending_join_step_{false};  ///< continue_joining() is due when the stream has reached target_end_lsn_.
   std::vector<logs::Value> values_;

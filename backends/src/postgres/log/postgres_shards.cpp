@@ -60,19 +60,19 @@ std::map<std::string, std::uint64_t> PostgresReader::matching_relations() {
   std::map<std::string, std::uint64_t> all;
   for (const Query row(connection_->statements().get(kTableOidsSql).add(list)); row->next();)
     all.emplace(names.at(all.size()), row->count(0));
-  std::erase_if(all, [&](const auto& one) { return position_.suspended.contains(one.first); });
+  std::erase_if(all, [&](const auto& one) { return position_.suspended_tables.contains(one.first); });
   return all;
 }
 
-// Sets LogPosition::members at a start. `goes_on` is false at a first start and after a gap, when all tables are
-// treated alike.
+// Sets LogPosition::followed_tables at a start. `goes_on` is false at a first start and after a gap, when all tables
+// are treated alike.
 void PostgresReader::choose_member_tables(bool goes_on) {
-  auto& members = position_.members;
+  auto& members = position_.followed_tables;
   if (tables_.pattern().empty()) return members.clear();
   const auto is_as_recorded = [&](const std::map<std::string, std::uint64_t>& some) {
     tables_.restrict_to(some);
     const ReplicationSlot::PublicationCoverage now = slot_.coverage(tables_);
-    return now.missing.empty() && !now.may_have_gap_since(position_.publication);
+    return now.unpublished_tables.empty() && !now.may_have_gap_since(position_.publication_coverage);
   };
   // A position of a single table, or of an earlier release, lists no members. They are then the tables whose entries in
   // the publication are as old as the position.
@@ -94,17 +94,17 @@ void PostgresReader::choose_member_tables(bool goes_on) {
 void PostgresReader::discover_new_tables() {
   const std::map<std::string, std::uint64_t> present = matching_relations();
   std::erase_if(joining_tables_, [&](const auto& one) { return !present.contains(one.first); });
-  const std::size_t members_before = position_.members.size();
+  const std::size_t members_before = position_.followed_tables.size();
   for (const auto& [name, oid] : present) {
     if (position_.stray_shards.erase(std::to_string(oid)) != 0) report_stray_rows(name);
-    if (position_.members.contains(name)) continue;
+    if (position_.followed_tables.contains(name)) continue;
     if (!joining_tables_.contains(name) && !may_follow_new_table(name, oid)) continue;
     JoiningTable& joining = joining_tables_[name];
     if (joining.oid != oid) joining = {oid};
     if (!joining.first_published_xid) publish_joining_table(name, joining);
   }
-  if (position_.members.size() != members_before) forget_dropped_members();
-  std::erase_if(position_.unread, [&](const std::string& name) { return !present.contains(name); });
+  if (position_.followed_tables.size() != members_before) forget_dropped_members();
+  std::erase_if(position_.unread_tables, [&](const std::string& name) { return !present.contains(name); });
   obstacle_.clear();
   for (const auto& [name, joining] : joining_tables_)
     if (!joining.obstacle.empty()) obstacle_ = joining.obstacle;
@@ -115,16 +115,18 @@ void PostgresReader::discover_new_tables() {
 // partition, if its rows look like copies, or if it had rows before it got its name. This is checked before the table
 // is published, so that the source never changes a backup or a history table.
 bool PostgresReader::may_follow_new_table(const std::string& name, std::uint64_t oid) {
-  const auto former = std::ranges::find_if(position_.members, [&](const auto& one) { return one.second == oid; });
-  if (former != position_.members.end()) {
-    if (const auto unverified = position_.unverified.find(former->first); unverified != position_.unverified.end())
-      position_.unverified[name] = unverified->second;
+  const auto former =
+      std::ranges::find_if(position_.followed_tables, [&](const auto& one) { return one.second == oid; });
+  if (former != position_.followed_tables.end()) {
+    if (const auto unverified = position_.unverified_tables.find(former->first);
+        unverified != position_.unverified_tables.end())
+      position_.unverified_tables[name] = unverified->second;
     return true;
   }
-  if (position_.unread.contains(name) || tables_.is_listed_in("own_tables", name)) return true;
+  if (position_.unread_tables.contains(name) || tables_.is_listed_in("own_tables", name)) return true;
   mark_unverified(name);
-  if (position_.unverified[name] == logs::kNeedsNoVerification) return true;
-  if (relations_.was_partition(oid)) return suspend_table(name, logs::SuspensionReason::detached), false;
+  if (position_.unverified_tables[name] == logs::kNeedsNoVerification) return true;
+  if (relations_.was_partition(oid)) return suspend_table(name, logs::SuspensionReason::detached_partition), false;
   if (!verify_or_suspend(name)) return false;
   Statements& statements = connection_->statements();
   const std::optional<std::string> renamed =
@@ -134,7 +136,7 @@ bool PostgresReader::may_follow_new_table(const std::string& name, std::uint64_t
                                                   " WHERE age(xmin) > age(?::text::xid) LIMIT 1";
                           return first_integer(statements.driver().prepare(sql)->add(*renamed)).has_value();
                         });
-  if (had_rows) suspend_table(name, logs::SuspensionReason::renamed);
+  if (had_rows) suspend_table(name, logs::SuspensionReason::renamed_with_rows);
   return !had_rows;
 }
 
@@ -145,27 +147,27 @@ void PostgresReader::publish_joining_table(const std::string& name, JoiningTable
   logs::LogTables alone(statements, options_, log_server().table);
   alone.restrict_to({{name, joining.oid}});
   joining.obstacle.clear();
-  const std::vector<Finding> findings = slot_.requirements(alone, true);
+  const std::vector<Finding> findings = slot_.check_requirements(alone, true);
   for (const Finding& one : findings)
     if (one.level == Finding::Level::error) joining.obstacle = one.detail + "; " + one.advice;
   if (!joining.obstacle.empty()) return;
   warn_of_unlogged_rows(findings);
-  const bool was_published = slot_.coverage(alone).missing.empty();
+  const bool was_published = slot_.coverage(alone).unpublished_tables.empty();
   if (!was_published)
     change_schema(session(), [&] {
       session().pipeline().execute("SET LOCAL lock_timeout = '200ms'");
-      slot_.publish(alone);
+      slot_.publish_missing_tables(alone);
     });
   const auto has_its_oid = [&](const auto& member) { return member.second == joining.oid; };
-  const auto former = std::find_if(position_.members.begin(), position_.members.end(), has_its_oid);
-  const bool is_renamed = former != position_.members.end();
-  if (is_renamed && position_.unread.contains(former->first))
-    position_.unread.insert(name);
+  const auto former = std::find_if(position_.followed_tables.begin(), position_.followed_tables.end(), has_its_oid);
+  const bool is_renamed = former != position_.followed_tables.end();
+  if (is_renamed && position_.unread_tables.contains(former->first))
+    position_.unread_tables.insert(name);
   else if (is_renamed && was_published)
     return add_member_table(name);
   const std::string table = dialect().quoted_table(name);
   const bool skips_rows = position_.skip_floors.contains(name) && tables_.is_listed_in("new_rows_of", name);
-  if (!position_.unread.contains(name) &&
+  if (!position_.unread_tables.contains(name) &&
       (skips_rows || first_integer(statements.get(kAreAllInsertsLoggedSql).add(slot_.publication(), table)) == 1))
     return add_member_table(name);
   // A standby assigns no transaction ids, and does not show the locks of its primary.
@@ -180,12 +182,14 @@ void PostgresReader::publish_joining_table(const std::string& name, JoiningTable
 
 // Handles a table's description, which the log has before its first row, so that a new table is noticed in time.
 void PostgresReader::notice_table_in_log(const std::string& name, std::uint64_t oid) {
-  const auto is_known = [&] { return position_.members.contains(name) || position_.suspended.contains(name); };
-  if (is_known() || !tables_.fits(name)) return;
+  const auto is_known = [&] {
+    return position_.followed_tables.contains(name) || position_.suspended_tables.contains(name);
+  };
+  if (is_known() || !tables_.matches_pattern(name)) return;
   check_server();
   // A table that has been dropped again is verified by its logged rows, unless this is a former name of a member.
   const auto has_its_oid = [&](const auto& member) { return member.second == oid; };
-  if (!is_known() && !joining_tables_.contains(name) && std::ranges::none_of(position_.members, has_its_oid) &&
+  if (!is_known() && !joining_tables_.contains(name) && std::ranges::none_of(position_.followed_tables, has_its_oid) &&
       std::ranges::none_of(joining_tables_, [&](const auto& one) { return one.second.oid == oid; }))
     mark_unverified(name);
 }
@@ -193,32 +197,33 @@ void PostgresReader::notice_table_in_log(const std::string& name, std::uint64_t 
 // Notes a row of a member whose name no longer matches the pattern. It is not followed under that name, since it may
 // now be an archive or belong to another source. discover_new_tables() reports a loss if it matches again.
 void PostgresReader::record_row_of_renamed_table(std::uint64_t oid) {
-  if (std::ranges::none_of(position_.members, [&](const auto& member) { return member.second == oid; })) return;
+  if (std::ranges::none_of(position_.followed_tables, [&](const auto& member) { return member.second == oid; })) return;
   if (position_.stray_shards.insert(std::to_string(oid)).second) has_pending_join_step_ = true;
 }
 
 bool PostgresReader::has_joining_tables() const {
-  return !joining_tables_.empty() || !position_.unread.empty() || !position_.deferred.empty() ||
-         !position_.resumed.empty();
+  return !joining_tables_.empty() || !position_.unread_tables.empty() || !position_.deferred_table_lsns.empty() ||
+         !position_.resumed_table_lsns.empty();
 }
 
 bool PostgresReader::waits_for_table(const std::string& name) const {
-  return joining_tables_.contains(name) || position_.unread.contains(name) ||
+  return joining_tables_.contains(name) || position_.unread_tables.contains(name) ||
          suspension_reason_of(name) == logs::SuspensionReason::unknown_parent;
 }
 
 /// Returns whether the open transaction's changes of that table are to be taken now. While the stream repeats a part of
 /// the log (step 3), only those of the resumed tables are, each from its first deferred commit on. Otherwise the
-/// changes of a table that waits are deferred, and LogPosition::deferred keeps the LSN of the first such commit.
+/// changes of a table that waits are deferred, and LogPosition::deferred_table_lsns keeps the LSN of the first such
+/// commit.
 bool PostgresReader::accept_or_defer_change(const std::string& name) {
-  if (!position_.resumed.empty() && last_begin_.commit < read_up_to_lsn_) {
-    const auto resumed = position_.resumed.find(name);
-    return resumed != position_.resumed.end() && resumed->second <= last_begin_.commit;
+  if (!position_.resumed_table_lsns.empty() && last_begin_.commit_lsn < read_up_to_lsn_) {
+    const auto resumed = position_.resumed_table_lsns.find(name);
+    return resumed != position_.resumed_table_lsns.end() && resumed->second <= last_begin_.commit_lsn;
   }
-  position_.resumed.clear();
-  if (!waits_for_table(name) && !position_.deferred.contains(name)) return true;
-  Lsn& from = position_.deferred.try_emplace(name, last_begin_.commit).first->second;
-  from = std::min(from, last_begin_.commit);  // A restart of the server may have set the stream back.
+  position_.resumed_table_lsns.clear();
+  if (!waits_for_table(name) && !position_.deferred_table_lsns.contains(name)) return true;
+  Lsn& from = position_.deferred_table_lsns.try_emplace(name, last_begin_.commit_lsn).first->second;
+  from = std::min(from, last_begin_.commit_lsn);  // A restart of the server may have set the stream back.
   return false;
 }
 
@@ -233,7 +238,7 @@ void PostgresReader::continue_joining() {
 }
 
 // Step 2: makes a member of each joining table whose earlier writers have ended, and enters it into
-// LogPosition::unread, so that its rows are read from the table.
+// LogPosition::unread_tables, so that its rows are read from the table.
 void PostgresReader::add_ready_member_tables() {
   std::vector<std::string> ready;
   for (auto& [name, joining] : joining_tables_) {
@@ -249,13 +254,13 @@ void PostgresReader::add_ready_member_tables() {
       joining_tables_.erase(name);
       continue;
     }
-    position_.unverified.erase(name);
-    if (position_.unread.insert(name).second)
+    position_.unverified_tables.erase(name);
+    if (position_.unread_tables.insert(name).second)
       report_loss("table '" + name +
                   "' was not in its publication from its first row on; the rows that are still in it are read");
     add_member_table(name);
   }
-  position_.after.clear();
+  position_.table_read_cursor.clear();
   forget_dropped_members();
 }
 
@@ -268,11 +273,11 @@ bool PostgresReader::has_writers_older_than(const std::string& name, std::int64_
 /// Step 3: restarts the stream at the first deferred row of the tables that no longer wait. Returns false if there is
 /// no such table.
 bool PostgresReader::replay_deferred_rows() {
-  for (const auto& one : std::exchange(position_.deferred, {}))
-    (waits_for_table(one.first) ? position_.deferred : position_.resumed).insert(one);
-  if (position_.resumed.empty()) return false;
+  for (const auto& one : std::exchange(position_.deferred_table_lsns, {}))
+    (waits_for_table(one.first) ? position_.deferred_table_lsns : position_.resumed_table_lsns).insert(one);
+  if (position_.resumed_table_lsns.empty()) return false;
   // The last transaction will come again, and this time other rows of it are taken.
-  position_.rows = 0;
+  position_.transaction_rows_read = 0;
   set_current_transaction({}, {});
   received_lsn_ = 0;
   relations_.clear();
@@ -285,26 +290,26 @@ bool PostgresReader::replay_deferred_rows() {
 
 /// Gives up the deferred rows, because the part of the log that has them is gone or skipped.
 void PostgresReader::discard_deferred_rows() {
-  for (const auto& [name, from] : std::exchange(position_.deferred, {}))
+  for (const auto& [name, from] : std::exchange(position_.deferred_table_lsns, {}))
     if (suspension_reason_of(name) == logs::SuspensionReason::unknown_parent) forget_table(name);
-  position_.resumed.clear();
+  position_.resumed_table_lsns.clear();
 }
 
 void PostgresReader::add_member_table(const std::string& name) {
-  position_.members[name] = joining_tables_.at(name).oid;
+  position_.followed_tables[name] = joining_tables_.at(name).oid;
   joining_tables_.erase(name);
-  tables_.restrict_to(position_.members);
+  tables_.restrict_to(position_.followed_tables);
   publication_coverage_ = slot_.coverage(tables_);
-  position_.publication = publication_coverage_.text();
+  position_.publication_coverage = publication_coverage_.text();
 }
 
 // Members that no longer exist are forgotten only when other tables have joined. So a table that is renamed and then
 // renamed back is not taken for a new one.
 void PostgresReader::forget_dropped_members() {
   const std::vector<std::string> present = tables_.matching_table_names();
-  std::erase_if(position_.members,
+  std::erase_if(position_.followed_tables,
                 [&](const auto& one) { return !std::binary_search(present.begin(), present.end(), one.first); });
-  tables_.restrict_to(position_.members);
+  tables_.restrict_to(position_.followed_tables);
 }
 
 }  // namespace waybill::postgres

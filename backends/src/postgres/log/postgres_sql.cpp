@@ -23,14 +23,14 @@ constexpr std::string_view kTableFilenodesSql = R"(
 SELECT concat(pg_relation_filenode(own), ' ', (SELECT sum(pg_relation_filenode(relid)::bigint)
     FROM pg_partition_tree(own))) FROM to_regclass(?) AS own)";
 
-std::string cast_parameter(const logs::Column& column) {
+std::string typed_parameter_sql(const logs::Column& column) {
   return "CAST(CAST(? AS text) AS " + column.definition + ")" + column.collation;
 }
 
 // Returns the order in which the table's rows were written: by transaction, statement and ctid. An interrupted read may
 // continue only while the order's signature is the same. A ctid changes when the table is rewritten, so the numbers of
 // the table's files serve as the signature.
-logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
+logs::LogTable::SortOrder order_of_writing(const logs::LogTable& table) {
   const auto of_type = [](const char* type) {
     return logs::Column{.name = {}, .type = type, .collation = {}, .nullable = false, .definition = type};
   };
@@ -43,7 +43,7 @@ logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
 
 // Makes the transaction's DELETE fail at a row that has changed since it was read, or that somebody else has locked.
 // SELECT FOR UPDATE would need the right to UPDATE, which the account of a source need not have.
-void guard_deletion(remote::Connection& connection) {
+void fail_on_delete_conflict(remote::Connection& connection) {
   Pipeline& pipeline = static_cast<Connection&>(connection).pipeline();
   pipeline.begin("REPEATABLE READ");
   pipeline.execute("SET LOCAL lock_timeout = '10ms'");
@@ -51,7 +51,7 @@ void guard_deletion(remote::Connection& connection) {
 
 // Every role may read the table, so that no dump fails on it. If a row's written_in still equals its xmin, the row came
 // with the data files of the cluster that wrote it, and not from a dump.
-constexpr logs::PositionRecord::Sql kRecordSql{
+constexpr logs::PositionRecord::SqlTexts kRecordSql{
     .create =
         "CREATE TABLE IF NOT EXISTS waybill_log_position (slot text PRIMARY KEY, position text NOT NULL, "
         "written_in text NOT NULL); GRANT SELECT ON waybill_log_position TO PUBLIC",
@@ -74,10 +74,10 @@ SELECT /* report */ reason FROM (
 
 }  // namespace
 
-const logs::LogReader::Server& log_server() {
-  static constexpr logs::LogReader::Server kServer{
-      {.utc_type = "timestamptz",
-       .typed_parameter_sql = cast_parameter,
+const logs::LogReader::ServerTraits& log_server() {
+  static constexpr logs::LogReader::ServerTraits kServer{
+      {.utc_type_prefix = "timestamptz",
+       .typed_parameter_sql = typed_parameter_sql,
        .holds_bytes = [](const logs::Column& column) { return dialect().may_hold_bytes(column); },
        .current_schema_query = "SELECT current_schema()::text",
        .tables_like_query =
@@ -87,7 +87,7 @@ const logs::LogReader::Server& log_server() {
        .row_security_query = "SELECT row_security_active(to_regclass(?))",
        .row_file_expression = "concat(t.tableoid, '.', pg_relation_filenode(t.tableoid))",
        .order_of_writing = order_of_writing,
-       .guard_deletion = guard_deletion},
+       .fail_on_delete_conflict = fail_on_delete_conflict},
       kRecordSql};
   return kServer;
 }

@@ -7,7 +7,8 @@
 // - The "horizon" is a transaction id below which all transactions have been read. It selects the rows of a gap.
 // - The "marker" is a second slot that holds no log. Where no position can be saved, it shows that the table's existing
 //   rows have not all been read yet.
-// - LogPosition::server names the cluster and its timeline. LogPosition::node is the server's start time, so it differs
+// - LogPosition::server_identity names the cluster and its timeline. LogPosition::server_instance is the server's start
+// time, so it differs
 //   after any restart, failover or restore.
 
 #include <thread>
@@ -78,7 +79,7 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
   if (tables_.pattern().empty())
     require_tables(position_record_.read().has_value());
   else
-    logs::require_no_error(slot_.server_requirements());
+    logs::require_no_error(slot_.check_server_requirements());
   if (!take_reader_lock(session(), slot_.name())) throw_log_in_use();
   open_replication_connection(stream_, login_, session().is_pooled());
   server_ = ServerIdentity::of(*stream_);
@@ -90,7 +91,7 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
 }
 
 void PostgresReader::require_tables(bool has_record) {
-  const std::vector<Finding> findings = slot_.requirements(tables_, has_record);
+  const std::vector<Finding> findings = slot_.check_requirements(tables_, has_record);
   logs::require_no_error(findings);
   warn_of_unlogged_rows(findings);
 }
@@ -114,75 +115,77 @@ void PostgresReader::locate_start_position() {
     logs::require_no_error({foreign_holder_finding(slot_.name(), state.foreign_holder)});
   if (state.is_active) throw_log_in_use();
   if (!tables_.pattern().empty()) {
-    tables_.restrict_to(position_.members);
+    tables_.restrict_to(position_.followed_tables);
     require_tables(recorded_position_.has_value());
     tables_.restrict_to({});
   }
   const bool is_new = !state.has_slot || state.is_invalidated;
   const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";
-  const bool has_run = !position_.at.empty() && !is_sought;
+  const bool has_run = !position_.log_coordinate.empty() && !is_sought;
   // A relay with a store in memory and without a record has no position, and continues from its slot alone.
   const bool goes_on = has_run || (!recorded_position_ && !is_sought && !state.has_marker_slot &&
                                    (state.has_been_read || state.is_publication_ours));
-  target_end_lsn_ = server_.end;
+  target_end_lsn_ = server_.flushed_lsn;
   std::string gap;
-  is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
-  if (position_.node != server_.postmaster_start_time && !position_.node.empty())
+  is_sought ? seek(state) : void(gap = has_run ? resume_from_position(state) : begin_without_position(state));
+  if (position_.server_instance != server_.postmaster_start_time && !position_.server_instance.empty())
     position_.has_slot_survived_restart = gap.empty();
   if (!gap.empty()) recover_from_gap(gap);
   if (is_sought || !gap.empty()) discard_deferred_rows();
-  position_.server = server_.text();
-  position_.node = server_.postmaster_start_time;
-  position_.version = major_version(session());
+  position_.server_identity = server_.text();
+  position_.server_instance = server_.postmaster_start_time;
+  position_.server_major_version = major_version(session());
   register_or_create_marker(state);
 
   if (state.is_invalidated) slot_.drop_slot();
   if (!tables_.pattern().empty())
     relations_.refresh_children();  // It tells which tables of the pattern have been detached.
   choose_member_tables(has_run && gap.empty());
-  const bool was_unpublished = publish() && !is_new;
+  const bool was_unpublished = publish_and_detect_gap() && !is_new;
   has_publication_gap_ = was_unpublished && goes_on && gap.empty();
   if (was_unpublished && !has_publication_gap_) {
     // A slot fails on the changes between its own creation and that of a later publication, so a new source skips them.
-    if (!goes_on) read_up_to_lsn_ = std::max(read_up_to_lsn_, target_end_lsn_ = ServerIdentity::of(*stream_).end);
+    if (!goes_on)
+      read_up_to_lsn_ = std::max(read_up_to_lsn_, target_end_lsn_ = ServerIdentity::of(*stream_).flushed_lsn);
     await_open_transactions();
   }
-  position_.publication = has_publication_gap_ ? "0" : publication_coverage_.text();
+  position_.publication_coverage = has_publication_gap_ ? "0" : publication_coverage_.text();
   if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   check_server();
   slot_lsn_at_start_ = state.confirmed_flush_lsn;
   read_up_to_lsn_ = std::max(read_up_to_lsn_, slot_lsn_at_start_);
   const std::string snapshot = is_new ? create_slot() : "";
-  if (!is_new && !state.is_failover_slot && position_.version >= kMinVersionForFailoverSlots &&
+  if (!is_new && !state.is_failover_slot && position_.server_major_version >= kMinVersionForFailoverSlots &&
       !session().is_read_only())
     stream_->run("ALTER_REPLICATION_SLOT \"" + slot_.name() + "\" (FAILOVER true)");
-  if (position_.reads_existing) open_snapshot(snapshot);
+  if (position_.reads_existing_rows) open_snapshot(snapshot);
 }
 
 // Checks the saved position against this server's history, and sets read_up_to_lsn_. Like the next three functions, it
 // returns why rows may be missing between the position and what the slot will send, or an empty text.
-std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
-  if (position_.node != server_.postmaster_start_time && !position_.node.empty()) {
+std::string PostgresReader::resume_from_position(const ReplicationSlot::State& state) {
+  if (position_.server_instance != server_.postmaster_start_time && !position_.server_instance.empty()) {
     // Transaction ids are used again after a restore. The record's horizon is valid only if the record was restored
     // with the data files.
     const bool has_own_record =
         recorded_position_ && position_record_.is_in_database() &&
         first_integer(connection_->statements().get(kIsRecordFromDataFilesSql).add(slot_.name())) == 1;
     if (recorded_position_ && !has_own_record)
-      recorded_position_->transaction_id_horizon = recorded_position_->version = 0;
+      recorded_position_->transaction_id_horizon = recorded_position_->server_major_version = 0;
     position_.transaction_id_horizon =
         recorded_position_ ? std::min(position_.transaction_id_horizon, recorded_position_->transaction_id_horizon) : 0;
   }
-  if (!position_.server.starts_with(server_.system_identifier + " ")) return follow_into_other_cluster(state);
+  if (!position_.server_identity.starts_with(server_.system_identifier + " ")) return resume_in_other_cluster(state);
   if (timeline_of(position_) > server_.timeline && !feed_.adopts)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
   const SharedHistory history = shared_history(position_, server_, wal_queries_for(login_, server_, slot_));
   read_up_to_lsn_ = history.safe_resume_lsn;
   // A record in this database was written in this server's history, so its places are valid here.
   if (recorded_position_ && position_record_.is_in_database()) {
-    const Lsn delivered = recorded_position_->server == server_.text() ? parse_lsn(recorded_position_->at) : 0;
-    read_up_to_lsn_ =
-        std::max(read_up_to_lsn_, std::min(std::max(delivered, recorded_confirmed_lsn()), parse_lsn(position_.at)));
+    const Lsn delivered =
+        recorded_position_->server_identity == server_.text() ? parse_lsn(recorded_position_->log_coordinate) : 0;
+    read_up_to_lsn_ = std::max(
+        read_up_to_lsn_, std::min(std::max(delivered, recorded_confirmed_lsn()), parse_lsn(position_.log_coordinate)));
   }
   if (history.has_diverged) {
     handle_lost_commits();
@@ -193,11 +196,11 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
 
 // Another cluster means a gap, except after pg_upgrade from version 17 or later. That keeps the slot, and only if the
 // slot has been read to its end.
-std::string PostgresReader::follow_into_other_cluster(const ReplicationSlot::State& state) {
+std::string PostgresReader::resume_in_other_cluster(const ReplicationSlot::State& state) {
   if (!is_same_database()) refuse_other_server("it is of another cluster");
-  const std::uint64_t earlier = recorded_position_ ? recorded_position_->version : 0;
-  position_.transaction.clear();
-  position_.publication.clear();
+  const std::uint64_t earlier = recorded_position_ ? recorded_position_->server_major_version : 0;
+  position_.last_transaction.clear();
+  position_.publication_coverage.clear();
   if (earlier == 0) {
     handle_lost_commits();
     position_.transaction_id_horizon = position_.table_oid = 0;
@@ -216,12 +219,12 @@ std::string PostgresReader::gap_before_slot(const ReplicationSlot::State& state,
   if (state.is_invalidated)
     return "the server gave up " + slot + " and removed its log, as past max_slot_wal_keep_size";
   if (!state.has_slot) return slot + " is gone, as after a failover or pg_drop_replication_slot()";
-  const Lsn known = std::max(history.known, read_up_to_lsn_);
+  const Lsn known = std::max(history.fully_read_lsn, read_up_to_lsn_);
   if (!is_position_from_record_ && position_keeper_ == PositionKeeper::caller && !history.has_diverged)
     return state.confirmed_flush_lsn <= known
                ? ""
                : slot + " is ahead of the store's position, as after a restore of the store, or if it was made anew";
-  if (is_position_from_record_ && !position_.store.empty() && !position_.is_complete &&
+  if (is_position_from_record_ && !position_.store_origin.empty() && !position_.was_drained_at_stop &&
       state.confirmed_flush_lsn > known)
     return "the store that was fed before had not delivered all that it had read";
   // Without a record, a slot that is ahead may just have been advanced by another relay, which is no gap.
@@ -234,10 +237,10 @@ std::string PostgresReader::begin_without_position(const ReplicationSlot::State&
   if (recorded_position_ || state.has_marker_slot || !feed_.seek.empty()) return {};
   if (state.is_invalidated || (!state.has_slot && state.is_publication_ours)) return gap_before_slot(state, {});
   if (!state.has_slot || !(state.has_been_read || state.is_publication_ours)) return {};
-  if (position_.reads_existing && !(state.is_publication_ours && position_keeper_ == PositionKeeper::log))
+  if (position_.reads_existing_rows && !(state.is_publication_ours && position_keeper_ == PositionKeeper::log))
     warn("slot " + slot_.name() + " has been read before, so the source goes on from it, and does not read the rows " +
          "that are in the table; `waybill consume URL --seek table` has it do that");
-  position_.reads_existing = false;
+  position_.reads_existing_rows = false;
   return {};
 }
 
@@ -246,14 +249,14 @@ std::string PostgresReader::begin_without_position(const ReplicationSlot::State&
 void PostgresReader::seek(const ReplicationSlot::State& state) {
   const std::string& place = feed_.seek;
   if (const std::optional<Timestamp> time = parse_time(place)) {
-    const bool is_in_log =
-        *time >= SystemClock{}.now() || (position_.committed != Timestamp{} && *time > position_.committed);
+    const bool is_in_log = *time >= SystemClock{}.now() ||
+                           (position_.last_commit_time != Timestamp{} && *time > position_.last_commit_time);
     if (!is_in_log && !tables_.any_table().has_create_time())
       throw ConfigError("a slot can't go back, and the table has no create_time to find the rows since " + place +
                         "; `--seek table` reads them all");
-    position_.reads_existing = !is_in_log;
-    if (is_in_log && position_.server == server_.text())
-      read_up_to_lsn_ = std::min(parse_lsn(position_.at), target_end_lsn_);
+    position_.reads_existing_rows = !is_in_log;
+    if (is_in_log && position_.server_identity == server_.text())
+      read_up_to_lsn_ = std::min(parse_lsn(position_.log_coordinate), target_end_lsn_);
   } else {
     if (place == "end") {
       position_.transaction_id_horizon =
@@ -270,8 +273,8 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
           (state.confirmed_flush_lsn == 0 ? " is not there" : " is at " + lsn_text(state.confirmed_flush_lsn)) +
           "; a time or `table` reads earlier rows from the table");
   }
-  position_.transaction.clear();
-  position_.publication.clear();
+  position_.last_transaction.clear();
+  position_.publication_coverage.clear();
 }
 
 // Registers the reader. If no store and no record can keep the position, the marker slot remembers instead that the
@@ -282,22 +285,24 @@ void PostgresReader::register_or_create_marker(const ReplicationSlot::State& sta
   if (refusal.empty() || position_keeper_ == PositionKeeper::caller) return;
   // An existing record that can't be updated would send the next reader back to an old position.
   if (recorded_position_) throw_record_not_writable(refusal);
-  const bool is_others = state.has_slot && !state.is_invalidated && !state.has_marker_slot && position_.at.empty();
-  if (position_.reads_existing && is_others && feed_.seek.empty()) {
-    position_.reads_existing = false;
+  const bool is_others =
+      state.has_slot && !state.is_invalidated && !state.has_marker_slot && position_.log_coordinate.empty();
+  if (position_.reads_existing_rows && is_others && feed_.seek.empty()) {
+    position_.reads_existing_rows = false;
     warn(
         "the rows that are in the table are not read, as no record says whether they have been: it can't be kept "
         "in waybill_log_position, since " +
         refusal + "; name a file with position_file=, or use `--seek table`");
   }
-  if (position_.reads_existing && !std::exchange(has_marker_slot_, true)) slot_.create_marker_slot();
+  if (position_.reads_existing_rows && !std::exchange(has_marker_slot_, true)) slot_.create_marker_slot();
 }
 
 /// Adds the missing tables to the publication. Returns whether inserts may have gone unpublished since the position.
-bool PostgresReader::publish() {
+bool PostgresReader::publish_and_detect_gap() {
   publication_coverage_ = slot_.coverage(tables_);
-  if (publication_coverage_.missing.empty()) return publication_coverage_.may_have_gap_since(position_.publication);
-  change_schema(session(), [&] { slot_.publish(tables_); });
+  if (publication_coverage_.unpublished_tables.empty())
+    return publication_coverage_.may_have_gap_since(position_.publication_coverage);
+  change_schema(session(), [&] { slot_.publish_missing_tables(tables_); });
   publication_coverage_ = slot_.coverage(tables_);
   return true;
 }
@@ -305,9 +310,9 @@ bool PostgresReader::publish() {
 /// Creates the slot. If the existing rows are to be read, returns the name of a snapshot that shows exactly what was
 /// committed before the slot's first transaction.
 std::string PostgresReader::create_slot() try {
-  const bool exports = position_.reads_existing;
+  const bool exports = position_.reads_existing_rows;
   std::string options = exports ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
-  if (position_.version >= kMinVersionForFailoverSlots && !session().is_read_only())
+  if (position_.server_major_version >= kMinVersionForFailoverSlots && !session().is_read_only())
     options = std::string("(FAILOVER true, SNAPSHOT '") + (exports ? "export" : "nothing") + "')";
   const auto made = stream_->run("CREATE_REPLICATION_SLOT \"" + slot_.name() + "\" LOGICAL pgoutput " + options);
   slot_lsn_at_start_ = read_up_to_lsn_ = parse_lsn(made.at(1));
@@ -322,16 +327,17 @@ std::string PostgresReader::create_slot() try {
 void PostgresReader::open_snapshot(const std::string& name) {
   auto connection = std::make_unique<Connection>(login_);
   connection->pipeline().begin("REPEATABLE READ, READ ONLY");
-  if (!name.empty()) connection->pipeline().execute("SET TRANSACTION SNAPSHOT " + literal(name));
+  if (!name.empty()) connection->pipeline().execute("SET TRANSACTION SNAPSHOT " + sql_literal(name));
   // With row_security off, a policy that would hide rows causes an error, and not a silent loss.
   connection->pipeline().execute("SET LOCAL statement_timeout = 0; SET LOCAL row_security = off");
   const int socket = PQsocket(connection->handle());
   // If the table was replaced by a copy, all its rows have a new xmin, and the horizon can't select those of the gap.
   const bool is_replaced =
       position_.table_oid != 0 && position_.table_oid != single_table_.oid && tables_.any_table().has_rising_ranks();
-  if (is_replaced && position_.fills_gap) require_floors("the table was replaced by one that was not published");
+  if (is_replaced && position_.fills_gap) require_skip_floors("the table was replaced by one that was not published");
   const bool knows_gap = position_.transaction_id_horizon != 0 && !is_replaced;
-  read_table({std::move(connection), socket}, knows_gap ? written_since_xid_sql(position_.transaction_id_horizon) : "");
+  begin_table_read({std::move(connection), socket},
+                   knows_gap ? written_since_xid_sql(position_.transaction_id_horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   if (is_replaced) position_.transaction_id_horizon = 0;
   if (!name.empty())

@@ -72,7 +72,7 @@ void ReplicationConnection::receive(Duration until) {
     throw lost_connection("the server has not answered within the timeout");
 }
 
-Result ReplicationConnection::result() {
+Result ReplicationConnection::next_result() {
   while (PQisBusy(handle_.get()) != 0) receive(Duration::max());
   return {PQgetResult(handle_.get()), PQclear};
 }
@@ -81,7 +81,7 @@ std::vector<std::string> ReplicationConnection::run(const std::string& command) 
   last_received_at_ = steady_time();
   if (PQsendQuery(handle_.get(), command.c_str()) == 0) throw lost_connection(PQerrorMessage(handle_.get()));
   std::vector<std::string> row;
-  while (const Result one = result()) {
+  while (const Result one = next_result()) {
     const ExecStatusType status = PQresultStatus(one.get());
     is_streaming_ = status == PGRES_COPY_BOTH;
     if (is_streaming_) break;
@@ -106,7 +106,7 @@ std::optional<std::string_view> ReplicationConnection::next(Duration wait) {
     if (size > 0) return std::string_view(message, static_cast<std::size_t>(size));
     if (size < 0) {
       is_streaming_ = false;
-      const Result last = result();
+      const Result last = next_result();
       if (PQresultStatus(last.get()) == PGRES_FATAL_ERROR) throw error_of(last.get());
       throw lost_connection("the server has ended the stream, as it does when it shuts down");
     }

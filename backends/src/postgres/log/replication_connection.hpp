@@ -34,7 +34,7 @@ class ReplicationConnection {
  private:
   /// Reads what the server has sent, after waiting for it if `until` has not come.
   void receive(Duration until);
-  [[nodiscard]] Result result();
+  [[nodiscard]] Result next_result();
 
   std::unique_ptr<PGconn, decltype(&PQfinish)> handle_;
   std::unique_ptr<char, decltype(&PQfreemem)> message_{nullptr, PQfreemem};

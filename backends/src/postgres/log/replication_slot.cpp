@@ -130,7 +130,7 @@ ReplicationSlot::ReplicationSlot(Statements& statements, const logs::LogOptions&
       marker_slot_name_(name_ + "_first"),
       publication_(options.publication),
       publication_comment_("Waybill follows this publication with the slot " + name_),
-      reads_existing_rows_(options.reads_existing) {}
+      reads_existing_rows_(options.reads_existing_rows) {}
 
 ReplicationSlot::State ReplicationSlot::state() {
   State state;
@@ -178,8 +178,8 @@ ReplicationSlot::PublicationCoverage ReplicationSlot::coverage(logs::LogTables& 
   PublicationCoverage all;
   for (const Query row(statements_.get(kPublicationCoverageSql).add(list, publication_)); row->next();) {
     if (row->integer(1) == 0)
-      for (std::string& one : backends::split_at(row->text(6), "\n")) all.missing.push_back(std::move(one));
-    if (row->count(3) >= all.catalog_fingerprint[1]) all.since = static_cast<std::uint32_t>(row->count(5));
+      for (std::string& one : backends::split_at(row->text(6), "\n")) all.unpublished_tables.push_back(std::move(one));
+    if (row->count(3) >= all.catalog_fingerprint[1]) all.last_change_xid = static_cast<std::uint32_t>(row->count(5));
     all.catalog_fingerprint = {row->count(2), std::max(all.catalog_fingerprint[1], row->count(3)),
                                all.catalog_fingerprint[2] + row->count(4)};
   }
@@ -190,7 +190,7 @@ ReplicationSlot::PublicationCoverage ReplicationSlot::coverage(logs::LogTables& 
 // without a replica identity.
 std::string ReplicationSlot::publishing_sql(const PublicationCoverage& coverage, bool has_publication) const {
   const std::string name = enclosed(publication_, '"');
-  const std::string tables = backends::list_of(coverage.missing);
+  const std::string tables = backends::list_of(coverage.unpublished_tables);
   if (!has_publication)
     return "CREATE PUBLICATION " + name + " FOR TABLE " + tables +
            " WITH (publish = 'insert, truncate', publish_via_partition_root = true)";
@@ -203,13 +203,13 @@ std::string ReplicationSlot::publishing_sql(const PublicationCoverage& coverage,
   return "ALTER PUBLICATION " + name + " ADD TABLE " + tables;
 }
 
-void ReplicationSlot::publish(logs::LogTables& tables) {
+void ReplicationSlot::publish_missing_tables(logs::LogTables& tables) {
   const PublicationCoverage covered = coverage(tables);
-  if (covered.missing.empty()) return;
+  if (covered.unpublished_tables.empty()) return;
   const State now = state();
   if (now.has_publication) logs::require_no_error({publication_finding(tables, now, true)});
   const std::string comment =
-      "; COMMENT ON PUBLICATION " + enclosed(publication_, '"') + " IS " + literal(publication_comment_);
+      "; COMMENT ON PUBLICATION " + enclosed(publication_, '"') + " IS " + sql_literal(publication_comment_);
   statements_.driver().execute(publishing_sql(covered, now.has_publication) + comment, "publish the table");
 }
 
@@ -226,16 +226,16 @@ Finding ReplicationSlot::publication_finding(logs::LogTables& tables, const Stat
                                      ", or else as the table's owner: " + publishing_sql(coverage(tables), false));
   }
   const PublicationCoverage covered = coverage(tables);
-  if (covered.missing.empty())
+  if (covered.unpublished_tables.empty())
     return requirement_finding(true, "log-publication", subject + " has the table's inserts", {});
   const auto may_publish = [&](const auto& table) {
     return first_integer(statements_.get(kMayPublishSql).add(table)) == 1;
   };
   const bool can_mend = (!now.has_publication || now.is_publication_ours) &&
-                        std::all_of(covered.missing.begin(), covered.missing.end(), may_publish);
+                        std::all_of(covered.unpublished_tables.begin(), covered.unpublished_tables.end(), may_publish);
   return requirement_finding(
       can_mend, "log-publication",
-      subject + (now.has_publication ? " lacks the inserts of " + covered.missing[0] : " is not there") +
+      subject + (now.has_publication ? " lacks the inserts of " + covered.unpublished_tables[0] : " is not there") +
           (can_mend ? " yet; the source sees to that" : ""),
       "as the table's owner: " + publishing_sql(covered, now.has_publication));
 }
@@ -284,7 +284,7 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
   }
 }
 
-std::vector<Finding> ReplicationSlot::server_requirements() {
+std::vector<Finding> ReplicationSlot::check_server_requirements() {
   const State now = state();
   std::vector<Finding> findings;
   for (const Query row(statements_.get(kReplicationSettingsSql)); row->next();) {
@@ -303,8 +303,8 @@ std::vector<Finding> ReplicationSlot::server_requirements() {
   return findings;
 }
 
-std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool is_known) {
-  std::vector<Finding> findings = server_requirements();
+std::vector<Finding> ReplicationSlot::check_requirements(logs::LogTables& tables, bool is_known) {
+  std::vector<Finding> findings = check_server_requirements();
   for (const std::string& name : tables.names()) add_table_findings(tables.at(name), findings);
   // No change of the publication would help a table that is not logged.
   if (std::ranges::count(findings, "log-table", &Finding::name) == 0)

@@ -42,10 +42,10 @@ class ReplicationSlot {
   /// How the publication covers the followed tables now. A table that was removed and added again looks published, but
   /// its entry has a higher OID, so comparing two coverages reveals the gap.
   struct PublicationCoverage {
-    std::vector<std::string> missing{};  ///< The quoted names of the tables whose inserts are not published.
+    std::vector<std::string> unpublished_tables{};  ///< The quoted names of the tables whose inserts are not published.
     /// The publication's OID, the highest OID of its entries for the tables, and the number of partitioned tables.
     std::array<std::uint64_t, 3> catalog_fingerprint{};
-    std::uint32_t since{0};  ///< The last transaction that has changed one of these.
+    std::uint32_t last_change_xid{0};  ///< The last transaction that has changed one of these.
 
     [[nodiscard]] std::string text() const;
     /// Returns whether inserts may have gone unpublished since the coverage had that text().
@@ -61,13 +61,13 @@ class ReplicationSlot {
   [[nodiscard]] PublicationCoverage coverage(logs::LogTables& tables);
   /// Returns what must hold before the log can be followed. `is_known` says that the source has a position record, so
   /// that an existing slot is its own.
-  [[nodiscard]] std::vector<Finding> requirements(logs::LogTables& tables, bool is_known);
+  [[nodiscard]] std::vector<Finding> check_requirements(logs::LogTables& tables, bool is_known);
   /// Returns only the requirements that concern no table.
-  [[nodiscard]] std::vector<Finding> server_requirements();
+  [[nodiscard]] std::vector<Finding> check_server_requirements();
 
   /// Publishes the tables that are still missing. Call it within change_schema(). Throws as for an unmet requirement if
   /// another source has created the publication without them.
-  void publish(logs::LogTables& tables);
+  void publish_missing_tables(logs::LogTables& tables);
   void create_marker_slot();
   void drop_marker_slot();
   void drop_slot();

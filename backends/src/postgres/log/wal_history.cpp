@@ -44,7 +44,8 @@ ServerIdentity ServerIdentity::of(ReplicationConnection& connection) {
 }
 
 std::uint64_t timeline_of(const logs::LogPosition& position) {
-  return detail::parse_number<std::uint64_t>(position.server.substr(position.server.rfind(' ') + 1)).value_or(0);
+  return detail::parse_number<std::uint64_t>(position.server_identity.substr(position.server_identity.rfind(' ') + 1))
+      .value_or(0);
 }
 
 WalServerQueries wal_queries_for(const PostgresOptions& login, const ServerIdentity& server, ReplicationSlot& slot) {
@@ -61,30 +62,34 @@ WalServerQueries wal_queries_for(const PostgresOptions& login, const ServerIdent
 //   that comes with the same LSN and commit time.
 SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server,
                              const WalServerQueries& ask) {
-  const Lsn at = parse_lsn(position.at);
-  const Lsn last = parse_lsn(position.transaction);
+  const Lsn at = parse_lsn(position.log_coordinate);
+  const Lsn last = parse_lsn(position.last_transaction);
   if (const std::uint64_t timeline = timeline_of(position); timeline != server.timeline) {
     const Lsn fork = timeline > server.timeline ? 0 : end_of_timeline(timeline, ask.timeline_history());
     return {std::min(at, fork), std::min(at, fork), last != 0 && fork <= last};
   }
   // A position of version 0.2 does not say since when its server had run.
-  const bool has_run_since = position.node == server.postmaster_start_time || position.node.empty();
-  if (has_run_since && at <= server.end) return {at, at};
+  const bool has_run_since =
+      position.server_instance == server.postmaster_start_time || position.server_instance.empty();
+  if (has_run_since && at <= server.flushed_lsn) return {at, at};
   // A server that was restored from a copy of its disk has the same timeline, and its log may have grown past the
   // position again.
-  if (last >= server.end) return {0, 0, true};
-  const ReplicationSlot::State state = ask.slot();
-  if (!state.has_slot || state.is_invalidated || last < state.confirmed_flush_lsn || position.committed == Timestamp{})
+  if (last >= server.flushed_lsn) return {0, 0, true};
+  const ReplicationSlot::State state = ask.slot_state();
+  if (!state.has_slot || state.is_invalidated || last < state.confirmed_flush_lsn ||
+      position.last_commit_time == Timestamp{})
     return {at, 0};
   const std::optional<BeginMessage> begin = ask.first_transaction(last);
-  const bool is_same = begin && begin->commit == last && kServerEpoch + Duration{begin->time} == position.committed;
+  const bool is_same = begin && begin->commit_lsn == last &&
+                       kServerEpoch + Duration{begin->commit_time_micros} == position.last_commit_time;
   return is_same ? SharedHistory{at, last} : SharedHistory{0, 0, true};
 }
 
 // The slot stays where it is while the table is being read. A position from before a restart of the server, or from
 // before the slot's place at this reader's start (`first`), says nothing of the slot as it is now.
 bool may_advance_slot(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first) {
-  return !safe.reads_existing && !current.reads_existing && safe.node == current.node && parse_lsn(safe.at) >= first;
+  return !safe.reads_existing_rows && !current.reads_existing_rows && safe.server_instance == current.server_instance &&
+         parse_lsn(safe.log_coordinate) >= first;
 }
 
 }  // namespace waybill::postgres

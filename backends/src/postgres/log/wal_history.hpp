@@ -13,11 +13,11 @@ namespace waybill::postgres {
 struct ServerIdentity {
   std::string system_identifier;
   std::uint64_t timeline;
-  Lsn end;                            ///< The end of the log that is flushed.
+  Lsn flushed_lsn;                    ///< The end of the log that is flushed.
   std::string postmaster_start_time;  ///< The time at which the server was started.
 
   [[nodiscard]] static ServerIdentity of(ReplicationConnection& connection);
-  /// Returns the text of LogPosition::server.
+  /// Returns the text of LogPosition::server_identity.
   [[nodiscard]] std::string text() const { return system_identifier + " timeline " + std::to_string(timeline); }
 };
 
@@ -26,7 +26,7 @@ inline constexpr const char* kServerStartTimeSql = "SELECT extract(epoch FROM pg
 
 /// What a server's log has in common with the one that was read.
 struct SharedHistory {
-  Lsn known{0};              ///< Up to this place, the server's log has no row that was not read.
+  Lsn fully_read_lsn{0};     ///< Up to this place, the server's log has no row that was not read.
   Lsn safe_resume_lsn{0};    ///< It is safe to go on from here, or from the slot if that is further.
   bool has_diverged{false};  ///< Rows were read that this log does not have.
 };
@@ -34,7 +34,7 @@ struct SharedHistory {
 /// The facts that the comparison fetches only if it needs them, because each costs a query or a connection.
 struct WalServerQueries {
   std::function<std::string()> timeline_history;  ///< Returns the history file of the server's timeline.
-  std::function<ReplicationSlot::State()> slot;
+  std::function<ReplicationSlot::State()> slot_state;
   /// Returns the first transaction that the slot sends from this place on, or nullopt if it passes the place without
   /// sending one.
   std::function<std::optional<BeginMessage>(Lsn)> first_transaction;

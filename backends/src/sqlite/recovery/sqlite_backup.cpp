@@ -3,7 +3,7 @@
 // A backup carries the metadata entry notes::kBackup with the time at which it was taken. The entry is removed when the
 // file is first opened for writing, which also covers a backup that was put in place by hand. The "mark" is the file
 // `PATH-mark` beside the store, which holds the highest event id that the store has had. A "draft" is the temporary
-// file that is written first, and gets its final name from publish().
+// file that is written first, and gets its final name from commit().
 
 #include "sqlite/recovery/sqlite_backup.hpp"
 
@@ -41,7 +41,7 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
   const BareHandle copy = open_bare(to);
   Statements statements(driver_of(copy.get()));
   const std::string doing = "copy '" + from.path + "'";
-  statements.driver().execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", doing);  // publish() syncs it.
+  statements.driver().execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF", doing);  // commit() syncs it.
   sqlite3_backup* backup = sqlite3_backup_init(copy.get(), "main", source.handle(), "main");
   if (backup == nullptr) throw_last_error(copy.get(), doing);
   // One step copies one snapshot. With several steps, every commit between them would restart the copy.
@@ -51,7 +51,7 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
   // Without a WAL the backup stays one file, whoever reads it.
   statements.driver().execute("SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE", doing);
   if (const std::optional<Damage> damage = find_damage(copy.get(), Check::thorough))
-    throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + damage->words);
+    throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + damage->description);
   notes::kBackup.add(statements, taken);
   return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
 }
@@ -111,7 +111,7 @@ void activate_restored_backup(Store& store) {
     statements.named("forget_note").add(notes::kBackup.name, *taken).run();
     backends::renumber_keys_after_restore(statements, store.now());
     const std::int64_t last = last_event_id(statements);
-    const std::int64_t known = store.session().mark.value();
+    const std::int64_t known = store.session().high_water_mark.value();
     if (known <= last) return record_restore(statements, store.now(), *taken);
     statements.driver().execute(
         "DELETE FROM sqlite_sequence WHERE name = 'biz_outbox_event'; "
@@ -138,7 +138,7 @@ BackupFacts back_up(const SqliteOptions& store, const BackupFile& file) {
                        "'" + file.path + "' has a WAL beside it, as a database in use has; choose another name");
   BackupFacts facts =
       sqlite::copy_store(store, draft.path(), format_time(store.clock ? store.clock->now() : SystemClock{}.now()));
-  draft.publish();
+  draft.commit();
   return facts;
 }
 
@@ -151,10 +151,10 @@ BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
   options.path = file.path;
   BackupFacts facts = sqlite::copy_store(options, draft.path(), "");
   sqlite::inherit_owner_and_mode(path, draft.path());
-  // Without `replace`, a store that has appeared meanwhile stays in its place, and publish() refuses.
+  // Without `replace`, a store that has appeared meanwhile stays in its place, and commit() refuses.
   if (file.replace && sqlite::is_on_disk(path)) sqlite::require_not_open_elsewhere(path);
   if (file.replace || !sqlite::is_on_disk(path)) facts.set_aside = sqlite::rename_replaced_store(path);
-  draft.publish();
+  draft.commit();
   options.path = store.path;
   options.mode = OpenMode::create;  // The backup may have an older schema version.
   options.table.reset();

@@ -19,19 +19,19 @@ namespace {
 
 /// Holds a read transaction, so that the pages do not change while they are checked. It starts that with a pragma,
 /// because a query would first have to load the definitions, which may be damaged.
-class Snapshot {
+class ScopedReadTransaction {
  public:
-  explicit Snapshot(sqlite3* db) : db_(db), owns_transaction_(sqlite3_get_autocommit(db) != 0) {
+  explicit ScopedReadTransaction(sqlite3* db) : db_(db), owns_transaction_(sqlite3_get_autocommit(db) != 0) {
     result_code_ = sqlite3_exec(db, owns_transaction_ ? "BEGIN; PRAGMA schema_version" : "PRAGMA schema_version",
                                 nullptr, nullptr, nullptr);
   }
-  ~Snapshot() {
+  ~ScopedReadTransaction() {
     if (owns_transaction_) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
   }
-  Snapshot(const Snapshot&) = delete;
-  Snapshot& operator=(const Snapshot&) = delete;
+  ScopedReadTransaction(const ScopedReadTransaction&) = delete;
+  ScopedReadTransaction& operator=(const ScopedReadTransaction&) = delete;
 
-  [[nodiscard]] int code() const noexcept { return result_code_; }
+  [[nodiscard]] int result_code() const noexcept { return result_code_; }
 
  private:
   sqlite3* db_;
@@ -67,15 +67,15 @@ void inspect_own_rows(sqlite3* db, const TableNames& own, Check check, salvage::
   Statements statements(driver_of(db));
   for (const std::string& table : own) {
     const std::vector<salvage::SchemaEntry> trees = found.definitions.table_and_indexes_of(table);
-    if (trees.empty() || found.broken.contains(table)) continue;
+    if (trees.empty() || found.broken_tables.contains(table)) continue;
     // The pages are whole, so an error here is about a definition.
     const std::string damage = backends::tolerating({ErrorCode::schema, ErrorCode::corrupt}, [&]() -> std::string {
-      if (!zeroed_events(statements, table).empty()) return "an event ends in a page of zeros";
+      if (!find_zeroed_event_ids(statements, table).empty()) return "an event ends in a page of zeros";
       const bool compares = check == Check::thorough && trees.size() > 1 && salvage::can_rebuild(trees, own);
       return compares ? find_index_mismatch(statements, table) : "";
     });
     if (damage.empty()) continue;
-    found.broken.insert(table);
+    found.broken_tables.insert(table);
     if (found.first_damage_description.empty()) found.first_damage_description = damage;
   }
 }
@@ -86,19 +86,19 @@ std::optional<Damage> find_damage(sqlite3* db, Check check) {
   if (check != Check::thorough && length_of(sqlite3_db_filename(db, "main")) > kMaxFileBytesToCheck)
     check = Check::definitions;
   const TableNames own = check == Check::definitions ? TableNames{} : own_or_standard_tables(db);
-  const Snapshot snapshot(db);
-  if (snapshot.code() != SQLITE_OK) return damage_of_refused_file(db, snapshot.code());
+  const ScopedReadTransaction snapshot(db);
+  if (snapshot.result_code() != SQLITE_OK) return damage_of_refused_file(db, snapshot.result_code());
   const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
-  if (!file || (file->pages() == 0 && length_of(sqlite3_db_filename(db, "main")) == 0)) return std::nullopt;
+  if (!file || (file->page_count() == 0 && length_of(sqlite3_db_filename(db, "main")) == 0)) return std::nullopt;
   salvage::BtreeReader reader(*file);
-  salvage::PageCheckResult found = check == Check::definitions
-                                       ? salvage::inspect_definitions(*file, reader)
-                                       : salvage::inspect(*file, reader, check == Check::routine ? &own : nullptr);
+  salvage::PageCheckResult found =
+      check == Check::definitions ? salvage::inspect_definitions(*file, reader)
+                                  : salvage::inspect_pages(*file, reader, check == Check::own_tables ? &own : nullptr);
   if (!found.is_file_broken) inspect_own_rows(db, own, check, found);
   if (found.first_damage_description.empty()) return std::nullopt;
-  if (found.is_file_broken) return Damage{found.first_damage_description, found.broken};
+  if (found.is_file_broken) return Damage{found.first_damage_description, found.broken_tables};
   const salvage::SalvagePlan plan = salvage::plan_salvage(found, own);
-  return Damage{found.first_damage_description, found.broken, plan.repairs_anything, plan.unrepairable_tables};
+  return Damage{found.first_damage_description, found.broken_tables, plan.repairs_anything, plan.unrepairable_tables};
 }
 
 TableNames own_or_standard_tables(sqlite3* db) try {
@@ -111,7 +111,7 @@ TableNames own_or_standard_tables(sqlite3* db) try {
 // Returns the ids of the events whose last overflow page has been zeroed. That page has no link that could be wrong, so
 // the check of the pages can't see it. The query looks for an update_time of 0 together with a payload or headers that
 // have a NUL and are not JSON.
-std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table) {
+std::vector<std::int64_t> find_zeroed_event_ids(Statements& statements, std::string_view table) {
   if (std::count(backends::kEventTableNames.begin(), backends::kEventTableNames.end(), table) == 0) return {};
   const std::string_view headers = table.starts_with(backends::kOutboxName) ? "event_headers" : "NULL";
   // A tool may have altered the table.

@@ -12,14 +12,14 @@ inline constexpr std::int64_t kMaxFileBytesToCheck = 512 << 20;  ///< A full che
 /// How much of the file to check. Each level includes the one before.
 enum class Check {
   definitions,  ///< The header, the file's length and the definitions.
-  routine,      ///< Waybill's own tables and the free pages, unless the file is above kMaxFileBytesToCheck.
-  whole,        ///< The pages of the application's tables, with the same limit.
+  own_tables,   ///< Waybill's own tables and the free pages, unless the file is above kMaxFileBytesToCheck.
+  all_tables,   ///< The pages of the application's tables, with the same limit.
   thorough,     ///< A file of any size. Waybill's own indexes are also compared with their tables.
 };
 
 struct Damage {
-  std::string words;                 ///< The first damage that was found.
-  TableNames broken{};               ///< The tables that are known to be damaged.
+  std::string description;           ///< The first damage that was found.
+  TableNames broken_tables{};        ///< The tables that are known to be damaged.
   bool is_repairable{true};          ///< A salvage would repair at least some of the damage.
   TableNames unrepairable_tables{};  ///< A salvage would not mend these.
 };
@@ -30,6 +30,6 @@ struct Damage {
 /// Returns own_tables(), or the standard ones if the record can't be read.
 [[nodiscard]] TableNames own_or_standard_tables(sqlite3* db);
 /// Returns the ids of the events that end in a page of zeros, which SQLite takes for part of the row.
-[[nodiscard]] std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table);
+[[nodiscard]] std::vector<std::int64_t> find_zeroed_event_ids(Statements& statements, std::string_view table);
 
 }  // namespace waybill::sqlite

@@ -108,14 +108,14 @@ Finding clock_finding(Statements& statements, Timestamp now) {
 Finding integrity_finding(Connection& connection) {
   const std::string path = connection.real_path();
   if (length_of(path) > kMaxFileBytesToCheck) return {Level::ok, "integrity", "not checked: the file is large", {}};
-  const std::optional<Damage> damage = find_damage(connection.handle(), Check::whole);
+  const std::optional<Damage> damage = find_damage(connection.handle(), Check::all_tables);
   if (!damage) return {Level::ok, "integrity", "no broken page was found", {}};
   if (!damage->is_repairable)
-    return {Level::error, "integrity", damage->words,
+    return {Level::error, "integrity", damage->description,
             "restore a copy: " + salvage::describe_unrepairable_tables(damage->unrepairable_tables)};
   std::string url = "sqlite:";
   percent_encode(path, PlainCharacters::all_but("?#"), url);
-  return {Level::error, "integrity", damage->words,
+  return {Level::error, "integrity", damage->description,
           "restore a copy, or rebuild the file from all that can be read: waybill init --store " +
               shell_word(url + "?recover=salvage")};
 }
@@ -152,7 +152,7 @@ bool exists_in_same_folder(const std::filesystem::path& path, const std::filesys
 
 std::vector<Finding> outbox_findings(Statements& statements) {
   const bool there = has_index(statements, "idx_outbox_published");
-  std::vector<Finding> findings = drift_findings(statements, shape_rules(), backends::kJobsName);
+  std::vector<Finding> findings = drift_findings(statements, drift_check_rules(), backends::kJobsName);
   findings.push_back(checked("id-order", [&] { return id_order_finding(statements); }));
   findings.push_back(
       {Level::ok, "replay-index", there ? "there" : "not there; made when a zmq+pub: route first replays", {}});
@@ -176,7 +176,7 @@ std::vector<Finding> findings_of(Store& store) {
       checked("losses", [&] { return loss_finding(store); }),
       checked("integrity", [&] { return integrity_finding(store.connection()); }),
       checked("types", [&] { return column_types_finding(rows); }),
-      disk_finding(path, store.reserve().held()),
+      disk_finding(path, store.reserve().reserved_bytes()),
       size_finding(rows, store.connection().wal_bytes())};
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
   add_restore_finding(rows, now, findings);

@@ -30,7 +30,7 @@ std::string describe_missing_ids(std::int64_t first, std::int64_t last) {
 /// boot id is that of an earlier boot.
 std::string describe_possible_losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
-  const std::int64_t known = store.session().mark.value();
+  const std::int64_t known = store.session().high_water_mark.value();
   if (known > last && !backup_time(store.rows()) && outbox_has_autoincrement(store.rows()))
     return describe_missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
   if (!store.session().had_wal_at_open ||
@@ -51,7 +51,7 @@ void record_boot_id(Store& store) {
     store.connection().set_durability(store.options().durability);
   } else if (noted) {
     // The entry is removed only if no other process has replaced it meanwhile.
-    store.forget_note(notes::kBoot, *noted);
+    store.erase_note_if_unchanged(notes::kBoot, *noted);
   }
 }
 
@@ -77,9 +77,9 @@ void record_gap_for_replay(Statements& statements, Timestamp now) {
 // A store that can't be written now, because of a full disk or a lock, still opens. The next process to open it then
 // reports the loss again.
 void report_losses(Store& store, const Recovery& recovery) {
-  std::string found = recovery.last_id > 0 ? describe_missing_ids(1, recovery.last_id) +
-                                                 ": the file was emptied or damaged, and ids begin at 1 again"
-                                           : describe_possible_losses(store);
+  std::string found = recovery.last_event_id > 0 ? describe_missing_ids(1, recovery.last_event_id) +
+                                                       ": the file was emptied or damaged, and ids begin at 1 again"
+                                                 : describe_possible_losses(store);
   if (!recovery.wal_loss_description.empty())
     found = recovery.wal_loss_description + (found.empty() ? "" : "; ") + found;
   if (!found.empty() && store.options().log)
@@ -88,7 +88,7 @@ void report_losses(Store& store, const Recovery& recovery) {
     if (!found.empty()) {
       notes::kLosses.write(store, format_time(store.now()) + ": " + found);
       store.write("note", [&] { record_gap_for_replay(store.connection().statements(), store.now()); });
-      store.session().mark.set(last_event_id(store.rows()));
+      store.session().high_water_mark.set(last_event_id(store.rows()));
     }
     activate_restored_backup(store);
     record_boot_id(store);

@@ -41,8 +41,8 @@ void lock_folder(const backends::FileDescriptor& opened, const fs::path& folder)
 
 struct DamageCheckResult {
   std::optional<Damage> damage;
-  bool is_empty{false};  ///< The file is whole, and has no tables.
-  TableNames own{};      ///< Only set with damage.
+  bool is_empty{false};         ///< The file is whole, and has no tables.
+  TableNames waybill_tables{};  ///< Only set with damage.
 };
 
 /// Checks as much of the file as the suspicion calls for: all of it after damage was seen, Waybill's own tables after
@@ -54,9 +54,9 @@ DamageCheckResult check_for_damage(const SqliteOptions& options, DamageSuspicion
   const BareHandle handle = open_bare(path);
   sqlite3* db = handle.get();
   busy.install(db);
-  Check check = suspicion == DamageSuspicion::not_closed_cleanly && !is_open_elsewhere(path, 1) ? Check::routine
+  Check check = suspicion == DamageSuspicion::not_closed_cleanly && !is_open_elsewhere(path, 1) ? Check::own_tables
                                                                                                 : Check::definitions;
-  if (suspicion == DamageSuspicion::damage) check = options.salvage ? Check::thorough : Check::whole;
+  if (suspicion == DamageSuspicion::damage) check = options.salvage ? Check::thorough : Check::all_tables;
   std::optional<Damage> damage = find_damage(db, check);
   if (!damage) {
     const auto is_empty = [&] { return Statements(driver_of(db)).integer("SELECT count(*) FROM sqlite_schema") == 0; };
@@ -90,7 +90,7 @@ int last_corrupt_file_number(const std::string& path) {
   return last;
 }
 
-void set_aside(const std::string& path, const std::string& name) {
+void rename_store_files(const std::string& path, const std::string& name) {
   fs::rename(path, name);
   for (const char* suffix : {"-wal", "-shm", "-mark"})
     if (fs::exists(path + suffix)) fs::rename(path + suffix, name + suffix);
@@ -101,7 +101,7 @@ void record_remaining_damage(const SqliteOptions& options, const std::string& pa
   BusyHandler busy(options.busy_timeout);
   const BareHandle handle = open_bare(path);
   busy.install(handle.get());
-  const bool goes_on = !find_damage(handle.get(), Check::routine);
+  const bool goes_on = !find_damage(handle.get(), Check::own_tables);
   const std::string words = std::string(damage.what()) + (goes_on ? "; delivery goes on" : "");
   write_damage_report(path, words);
   if (!goes_on) throw StorageError(damage.code(), words);
@@ -125,9 +125,10 @@ bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, i
   }
   std::optional<StorageError> remaining;
   try {
-    const salvage::SalvageResult salvaged = salvage::salvage_file(options, kept, *verdict.damage, verdict.own);
-    if (options.log && !salvaged.losses.empty())
-      options.log(LogLevel::error, "'" + options.path + "' was damaged, and is salvaged: " + salvaged.losses);
+    const salvage::SalvageResult salvaged =
+        salvage::salvage_file(options, kept, *verdict.damage, verdict.waybill_tables);
+    if (options.log && !salvaged.loss_description.empty())
+      options.log(LogLevel::error, "'" + options.path + "' was damaged, and is salvaged: " + salvaged.loss_description);
     if (!salvaged.unrepairable_tables.empty())
       remaining.emplace(ErrorCode::corrupt, "'" + options.path + "' is still damaged: " +
                                                 salvage::describe_unrepairable_tables(salvaged.unrepairable_tables));
@@ -160,21 +161,21 @@ Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspic
   }
   // The rest is the quarantine. A file that is missing although a `PATH.corrupt-N` exists was moved away by a recovery
   // that did not get to start the fresh store.
-  recovery.last_id = read_high_water_mark(path);
+  recovery.last_event_id = read_high_water_mark(path);
   if (!fs::exists(path)) {
     if (last == 0) return {};  // There never was a store.
-    recovery.set_aside = corrupt_file_name(path, last);
-    if (recovery.last_id == 0) recovery.last_id = read_high_water_mark(recovery.set_aside);
+    recovery.damaged_file_path = corrupt_file_name(path, last);
+    if (recovery.last_event_id == 0) recovery.last_event_id = read_high_water_mark(recovery.damaged_file_path);
   } else {
     const DamageCheckResult verdict = check_for_damage(options, suspicion);
     if (!verdict.damage && !verdict.is_empty) return {};
     if (verdict.damage) {
-      recovery.set_aside = corrupt_file_name(path, last + 1);
-      set_aside(path, recovery.set_aside);
+      recovery.damaged_file_path = corrupt_file_name(path, last + 1);
+      rename_store_files(path, recovery.damaged_file_path);
     }
   }
   start_fresh();
-  recovery.fresh = true;
+  recovery.started_fresh_store = true;
   return recovery;
 }
 

@@ -12,9 +12,9 @@ namespace waybill::sqlite {
 
 /// What recover_if_damaged() has done.
 struct Recovery {
-  bool fresh{false};                 ///< A fresh store was started.
-  std::string set_aside;             ///< The damaged file's new name, or empty if nothing was worth keeping.
-  std::int64_t last_id{0};           ///< The highest event id of the old file, according to its high-water mark.
+  bool started_fresh_store{false};   ///< A fresh store was started.
+  std::string damaged_file_path;     ///< The damaged file's new name, or empty if nothing was worth keeping.
+  std::int64_t last_event_id{0};     ///< The highest event id of the old file, according to its high-water mark.
   std::string wal_loss_description;  ///< What damage to the WAL has cost, in words.
 };
 

@@ -64,12 +64,13 @@ std::uint64_t local_size(std::uint64_t size, std::uint64_t usable, bool has_rowi
 BtreeCell parse_cell(const BtreePage& page, std::string_view bytes, std::size_t at) {
   ByteReader reader(bytes.substr(at));
   BtreeCell cell;
-  if (!page.is_leaf) cell.child = static_cast<PageNumber>(reader.read_big_endian(4));
-  if (page.has_records()) cell.size = reader.varint();
+  if (!page.is_leaf) cell.child_page = static_cast<PageNumber>(reader.read_big_endian(4));
+  if (page.has_records()) cell.payload_size = reader.varint();
   if (page.has_rowids) cell.rowid = static_cast<std::int64_t>(reader.varint());
-  cell.local_payload = reader.take(local_size(cell.size, bytes.size(), page.has_rowids));
-  if (cell.local_payload.size() < cell.size) cell.overflow = static_cast<PageNumber>(reader.read_big_endian(4));
-  cell.is_intact = reader.is_intact() && cell.size <= kMaxRecordBytes;
+  cell.local_payload = reader.take(local_size(cell.payload_size, bytes.size(), page.has_rowids));
+  if (cell.local_payload.size() < cell.payload_size)
+    cell.first_overflow_page = static_cast<PageNumber>(reader.read_big_endian(4));
+  cell.is_intact = reader.is_intact() && cell.payload_size <= kMaxRecordBytes;
   cell.begin = at;
   cell.end = bytes.size() - reader.bytes_left();
   return cell;
@@ -113,14 +114,14 @@ bool parse_fields(std::string_view bytes, std::vector<Field>& fields) {
 bool has_consistent_record_size(const BtreeCell& cell) {
   ByteReader local_payload(cell.local_payload);
   std::uint64_t size = local_payload.varint();
-  if (size > cell.local_payload.size()) return size <= cell.size;
+  if (size > cell.local_payload.size()) return size <= cell.payload_size;
   ByteReader head(local_payload.take(size - (cell.local_payload.size() - local_payload.bytes_left())));
-  while (head.bytes_left() != 0 && head.is_intact() && size <= cell.size) {
+  while (head.bytes_left() != 0 && head.is_intact() && size <= cell.payload_size) {
     const std::uint64_t serial_type = head.varint();
     if (serial_type == 10 || serial_type == 11) return false;
     size += field_size(serial_type);
   }
-  return local_payload.is_intact() && head.is_intact() && size == cell.size;
+  return local_payload.is_intact() && head.is_intact() && size == cell.payload_size;
 }
 
 std::size_t start_of_content(std::string_view head) {
@@ -199,14 +200,14 @@ bool UnreadableParts::contains_rowid(std::int64_t rowid) const {
 }
 
 bool BtreeReader::read_record(const BtreeCell& cell, std::string& bytes, Record& record) const {
-  if (!cell.is_intact || cell.size / file_.page_size() > file_.pages()) return false;
+  if (!cell.is_intact || cell.payload_size / file_.page_size() > file_.page_count()) return false;
   bytes = cell.local_payload;
-  PageNumber next = cell.overflow;
-  while (bytes.size() < cell.size) {
+  PageNumber next = cell.first_overflow_page;
+  while (bytes.size() < cell.payload_size) {
     const std::string page = file_.read(next);
     if (page.empty()) return false;
     next = page_number_at(page, 0);
-    bytes.append(page, 4, static_cast<std::size_t>(cell.size) - bytes.size());
+    bytes.append(page, 4, static_cast<std::size_t>(cell.payload_size) - bytes.size());
   }
   return next == 0 && parse_fields(bytes, record.fields);
 }
@@ -218,7 +219,7 @@ std::set<std::size_t> BtreeReader::bad_sectors(const BtreePage& page) const {
   if (file_.page_size() == kSectorBytes) return sectors;
   std::vector<Field> fields;
   for (const BtreeCell& cell : page.cells) {
-    const bool is_local = cell.local_payload.size() == cell.size;
+    const bool is_local = cell.local_payload.size() == cell.payload_size;
     if (cell.begin != 0 && (!cell.is_intact || (is_local && !parse_fields(cell.local_payload, fields))))
       sectors.insert(cell.begin / kSectorBytes);
   }
@@ -274,7 +275,7 @@ void BtreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int d
   for (const BtreeCell& cell : page->cells) {
     const bool is_in_order = cell.is_intact && cell.rowid > range.after && cell.rowid <= range.last;
     const std::int64_t last = page->has_rowids && is_in_order ? cell.rowid : range.last;
-    descend(walk, cell.child, {range.after, last}, depth + 1);
+    descend(walk, cell.child_page, {range.after, last}, depth + 1);
     if (page->has_rowids && is_in_order) range.after = last;
   }
   descend(walk, page->rightmost_child, range, depth + 1);
@@ -282,7 +283,7 @@ void BtreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int d
 
 void BtreeReader::visit_orphan_pages(const PagePredicate& take) {
   if (page_uses_.empty()) page_uses_ = file_.page_uses();
-  for (PageNumber number = 2; number <= file_.pages(); ++number) {
+  for (PageNumber number = 2; number <= file_.page_count(); ++number) {
     if (is_page_used_[number] || page_uses_[number] == PageUse::free) continue;
     const std::string bytes = file_.read(number);
     const std::optional<BtreePage> page = parse_tree_page(bytes, false);

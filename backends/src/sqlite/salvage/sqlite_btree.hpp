@@ -22,11 +22,11 @@ inline constexpr int kMaxTreeDepth = 20;  ///< SQLite's own limit.
 /// One entry of a b-tree page.
 struct BtreeCell {
   bool is_intact{false};
-  PageNumber child{0};
+  PageNumber child_page{0};
   std::int64_t rowid{0};
-  std::uint64_t size{0};             ///< The size of the whole record.
+  std::uint64_t payload_size{0};     ///< The size of the whole record.
   std::string_view local_payload{};  ///< The part of the record that is on this page.
-  PageNumber overflow{0};
+  PageNumber first_overflow_page{0};
   std::size_t begin{0};  ///< Where it lies on its page; 0 if its pointer is wrong.
   std::size_t end{0};
 };
@@ -47,7 +47,7 @@ struct BtreePage {
 [[nodiscard]] bool is_consistent(const BtreePage& page, std::string_view bytes, bool is_first_page);
 /// Returns how many overflow pages hold the rest of the cell's record.
 [[nodiscard]] inline std::uint64_t overflow_pages(const BtreeCell& cell, std::size_t usable) {
-  return (cell.size - cell.local_payload.size() + usable - 5) / (usable - 4);
+  return (cell.payload_size - cell.local_payload.size() + usable - 5) / (usable - 4);
 }
 
 struct Field {
@@ -84,7 +84,7 @@ class BtreeReader {
  public:
   using PagePredicate = std::function<bool(PageNumber, const BtreePage&)>;
 
-  explicit BtreeReader(const RawFile& file) : file_(file), is_page_used_(std::size_t{file.pages()} + 1) {}
+  explicit BtreeReader(const RawFile& file) : file_(file), is_page_used_(std::size_t{file.page_count()} + 1) {}
 
   /// Visits all records that can be reached from `root`. A page that fails `belongs_to_tree` counts as lost, and stays
   /// free for the tree whose page it is: a disk that has dropped a write leaves pointers to pages that were used again.

@@ -73,7 +73,7 @@ int refuse_functions(void* /*unused*/, int action, const char*, const char*, con
 std::vector<SchemaEntry> SchemaEntries::table_and_indexes_of(const std::string& table) const {
   std::vector<SchemaEntry> trees;
   for (const SchemaEntry& one : all)
-    if (one.root != 0 && sqlite3_stricmp(one.table.c_str(), table.c_str()) == 0)
+    if (one.root_page != 0 && sqlite3_stricmp(one.table.c_str(), table.c_str()) == 0)
       trees.insert(one.type == "table" ? trees.begin() : trees.end(), one);
   return trees;
 }
@@ -103,11 +103,11 @@ SchemaEntries read_definitions(const RawFile& file, BtreeReader& reader, bool ar
     if (found && !is_garbled(*found, are_pages_whole))
       by_rowid.emplace(*record.rowid, std::move(*found));
     else
-      definitions.is_whole = false;
+      definitions.is_complete = false;
   };
   const auto has_rowids = [](PageNumber, const BtreePage& page) { return page.has_rowids; };
   const UnreadableParts unreadable_parts = reader.walk(1, has_rowids, add);
-  if (!unreadable_parts.ranges.empty()) definitions.is_whole = false;
+  if (!unreadable_parts.ranges.empty()) definitions.is_complete = false;
   if (!unreadable_parts.pages.empty())
     reader.visit_orphan_pages([&](PageNumber number, const BtreePage& page) {
       bool are_all = page.has_rowids;
@@ -163,7 +163,7 @@ bool needs_no_functions(std::span<const SchemaEntry> trees) {
 // Returns how many automatic indexes the table's UNIQUE and PRIMARY KEY constraints need. CREATE TABLE would need the
 // table's functions and collations. So the definition is written over that of a dummy table in sqlite_schema, and
 // SQLite is made to reload the schema, which needs none of them.
-std::int64_t constraint_indexes(const SchemaEntry& table) {
+std::int64_t constraint_index_count(const SchemaEntry& table) {
   ScratchDatabase scratch;
   Statements statements(driver_of(scratch.handle()));
   statements.driver().execute("CREATE TABLE waybill_root (a); PRAGMA writable_schema = ON", "read the definitions");

@@ -15,13 +15,13 @@ struct SchemaEntry {
   std::string type;
   std::string name;
   std::string table;  ///< The name again, unless it is an index or a trigger.
-  PageNumber root{0};
+  PageNumber root_page{0};
   std::string sql;  ///< Empty for the index of a constraint.
 };
 
 struct SchemaEntries {
   std::vector<SchemaEntry> all;  ///< In the order in which they were made.
-  bool is_whole{true};
+  bool is_complete{true};
 
   /// Returns the table, if its definition is there, and its indexes.
   [[nodiscard]] std::vector<SchemaEntry> table_and_indexes_of(const std::string& table) const;
@@ -43,6 +43,6 @@ struct SchemaEntries {
 [[nodiscard]] bool needs_no_functions(std::span<const SchemaEntry> trees);
 
 /// Returns how many indexes the constraints of this table need.
-[[nodiscard]] std::int64_t constraint_indexes(const SchemaEntry& table);
+[[nodiscard]] std::int64_t constraint_index_count(const SchemaEntry& table);
 
 }  // namespace waybill::sqlite::salvage

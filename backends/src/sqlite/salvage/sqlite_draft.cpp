@@ -52,7 +52,7 @@ std::string quoted_name(std::string_view name) { return backends::enclosed(name,
 // A record can't be a row if it has too many fields, a value in the place of the rowid's column (SQLite stores NULL
 // there), or no value for a NOT NULL column. It may have fewer fields than the table has columns, because ADD COLUMN
 // leaves old rows as they are. That, or a value of another type than was declared, makes the match a loose one.
-TableOrIndex::RecordMatch TableOrIndex::fit(const Record& record) const {
+TableOrIndex::RecordMatch TableOrIndex::match_record(const Record& record) const {
   if (record.rowid.has_value() != has_rowids || record.fields.size() > columns.size()) return RecordMatch::no;
   bool is_exact = record.fields.size() == columns.size();
   for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -122,20 +122,20 @@ std::vector<TableOrIndex> DraftDatabase::trees(const std::function<bool(const st
     tree.has_rowids = tree.columns.empty();
     if (!tree.has_rowids) continue;
     tree.columns = columns_of(statements_.get(texts::salvage_columns).add(tree.name));
-    tree.rowid = name_of_rowid(tree.columns);
+    tree.rowid_name = name_of_rowid(tree.columns);
   }
   return trees;
 }
 
 bool DraftDatabase::insert(const TableOrIndex& table, const Record& record) {
-  return table.fit(record) != TableOrIndex::RecordMatch::no && write(table, record);
+  return table.match_record(record) != TableOrIndex::RecordMatch::no && write(table, record);
 }
 
 // Columns that are newer than the record are left out, and so get their defaults.
 bool DraftDatabase::write(const TableOrIndex& table, const Record& record) {
-  const bool has_rowid = !table.rowid.empty();
+  const bool has_rowid = !table.rowid_name.empty();
   if (prepared_insert_key_.first != table.name || prepared_insert_key_.second != record.fields.size()) {
-    std::string names = has_rowid ? "," + table.rowid : "";
+    std::string names = has_rowid ? "," + table.rowid_name : "";
     std::string places = has_rowid ? ",?" : "";
     for (std::size_t i = 0; i < record.fields.size(); ++i) {
       if (!is_insertable_column(table.columns[i])) continue;
@@ -157,7 +157,7 @@ bool DraftDatabase::write(const TableOrIndex& table, const Record& record) {
 
 bool DraftDatabase::has_row(const TableOrIndex& table, std::int64_t rowid) {
   if (std::exchange(prepared_select_table_, &table) != &table)
-    select_ = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid + " = ?");
+    select_ = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid_name + " = ?");
   sqlite3_bind_int64(select_.get(), 1, rowid);
   const bool is_there = sqlite3_step(select_.get()) == SQLITE_ROW;
   return check_result_code(sqlite3_reset(select_.get())) && is_there;
@@ -165,7 +165,7 @@ bool DraftDatabase::has_row(const TableOrIndex& table, std::int64_t rowid) {
 
 // An index entry has the indexed values first, and the rowid last.
 bool DraftDatabase::has_row_for_index_entry(const TableOrIndex& table, const TableOrIndex& index, const Record& entry) {
-  const StatementHandle select = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid +
+  const StatementHandle select = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid_name +
                                          " = ? AND " + quoted_name(index.columns.front().name) + " IS ?");
   if (select == nullptr) return false;
   bind(select.get(), 1, entry.fields.back());
@@ -175,7 +175,7 @@ bool DraftDatabase::has_row_for_index_entry(const TableOrIndex& table, const Tab
 
 // Keeps a record that belongs to no known table in `waybill_lost_and_found_N`, where N is its number of fields. The
 // columns are its page in the damaged file, its rowid, and c1 to cN.
-std::string DraftDatabase::put_aside(const Record& record) {
+std::string DraftDatabase::add_to_lost_and_found(const Record& record) {
   const std::string name = "waybill_lost_and_found_" + std::to_string(record.fields.size());
   TableOrIndex table{.name = name, .table = name, .columns = {{"page"}, {"id"}}};
   Record row;

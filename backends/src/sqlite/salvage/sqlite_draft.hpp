@@ -28,13 +28,13 @@ struct TableOrIndex {
   bool has_rowids{false};
   bool indexes_every_row{false};  ///< The tree is an index without a WHERE.
   std::vector<Column> columns{};
-  std::string rowid{};  ///< A name for the rowid in SQL.
-  PageNumber root{0};   ///< The root in the damaged file, or 0 if that is not known.
+  std::string rowid_name{};  ///< A name for the rowid in SQL.
+  PageNumber root_page{0};   ///< The root in the damaged file, or 0 if that is not known.
   UnreadableParts unreadable_parts{};
 
   [[nodiscard]] bool is_index() const { return name != table; }
   /// A record fits loosely if it is older than a column, or has a value of another type than was declared.
-  [[nodiscard]] RecordMatch fit(const Record& record) const;
+  [[nodiscard]] RecordMatch match_record(const Record& record) const;
 };
 
 /// Inserts records from the damaged file into the draft's tables. Records that belong to no known table go to
@@ -56,7 +56,7 @@ class DraftDatabase {
   /// Returns whether the table has a row with the entry's rowid and its first value.
   [[nodiscard]] bool has_row_for_index_entry(const TableOrIndex& table, const TableOrIndex& index, const Record& entry);
   /// Keeps a record that is no table's row, and returns the name of the table that holds it.
-  std::string put_aside(const Record& record);
+  std::string add_to_lost_and_found(const Record& record);
 
  private:
   using StatementHandle = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;

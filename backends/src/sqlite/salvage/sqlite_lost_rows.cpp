@@ -25,7 +25,7 @@ constexpr int kMaxSalvagesKept = 10;
 struct LostIds {
   std::vector<RowidRange> reported_ranges;
   bool has_more{false};
-  bool has_unknown{false};
+  bool has_unknown_ids{false};
   double count{0};  ///< Ids may lie so far apart that no integer holds the sum.
 };
 
@@ -33,7 +33,7 @@ struct LostIds {
 LostIds read_lost_ids(Statement& ranges) {
   LostIds ids;
   for (const Query row(ranges); row->next();) {
-    ids.has_unknown = ids.has_unknown || row->is_null(1);
+    ids.has_unknown_ids = ids.has_unknown_ids || row->is_null(1);
     if (row->is_null(1)) continue;
     const RowidRange range{std::max(row->integer(0), INT64_MIN + 1) - 1, row->integer(1)};
     ids.count += static_cast<double>(static_cast<std::uint64_t>(range.last) - static_cast<std::uint64_t>(range.after));
@@ -53,9 +53,9 @@ std::string describe_lost_ids(const LostIds& ids) {
     words += (&range == ids.reported_ranges.data() ? "" : ", ") + std::to_string(range.after + 1);
     if (range.last != range.after + 1) words += " to " + std::to_string(range.last);
   }
-  return words + (ids.has_more      ? " and more, listed in waybill_salvage_loss"
-                  : ids.has_unknown ? " and later ones"
-                                    : "");
+  return words + (ids.has_more          ? " and more, listed in waybill_salvage_loss"
+                  : ids.has_unknown_ids ? " and later ones"
+                                        : "");
 }
 
 std::string abbreviated_name_list(const std::vector<std::string>& tables) {
@@ -110,9 +110,9 @@ void LostRows::finish_index_comparison(const std::string& table, bool is_whole) 
 // table's highest id, if that is known.
 void LostRows::add_unreadable_ranges(const TableOrIndex& table, std::optional<std::int64_t> last_id) {
   tables_with_estimated_losses_.insert(table.name);
-  if (table.rowid.empty()) return add_range(table.name, std::nullopt, std::nullopt);
-  const std::string rowids = "SELECT " + table.rowid + " FROM " + quoted_name(table.name) + " WHERE " + table.rowid +
-                             " BETWEEN ?1 + 1 AND ?2 ORDER BY 1";
+  if (table.rowid_name.empty()) return add_range(table.name, std::nullopt, std::nullopt);
+  const std::string rowids = "SELECT " + table.rowid_name + " FROM " + quoted_name(table.name) + " WHERE " +
+                             table.rowid_name + " BETWEEN ?1 + 1 AND ?2 ORDER BY 1";
   for (RowidRange hole : table.unreadable_parts.ranges) {
     if (hole.after == INT64_MIN && hole.last > 0) hole.after = 0;
     const auto present = draft_.prepare_rendered(rowids);
@@ -138,7 +138,7 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
   std::vector<std::string> without_ids;
   for (const std::string& table : tables) {
     const LostIds ids = read_lost_ids(statement(texts::salvage_losses, table));
-    if (ids.reported_ranges.empty() && !ids.has_unknown) continue;
+    if (ids.reported_ranges.empty() && !ids.has_unknown_ids) continue;
     if (!waybill_tables_.contains(table)) tables_lacking_rows.insert(table);
     const bool is_estimated = tables_with_estimated_losses_.contains(table);
     if (ids.reported_ranges.empty())
@@ -149,12 +149,13 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
     const auto most = max_lost_by_table.find(table);
     events += most == max_lost_by_table.end() ? ids.count : std::min(ids.count, static_cast<double>(most->second));
     if (is_estimated)
-      certainty = std::max(certainty, ids.has_unknown ? LossCountCertainty::unbounded : LossCountCertainty::bounded);
+      certainty =
+          std::max(certainty, ids.has_unknown_ids ? LossCountCertainty::unbounded : LossCountCertainty::bounded);
   }
   if (!without_ids.empty()) details += "; " + abbreviated_name_list(without_ids) + " may lack rows";
-  for (const auto& [table, rows] : put_aside)
+  for (const auto& [table, rows] : lost_and_found_counts)
     details += "; " + table + " holds " + counted(rows, "row") + " that can't be proven to belong to a table";
-  for (const std::string& definition : definitions) details += "; the " + printable_line(definition) + " is lost";
+  for (const std::string& definition : lost_definitions) details += "; the " + printable_line(definition) + " is lost";
   if (may_lack_definitions) details += "; definitions of your own tables, indexes, views or triggers may be missing";
   for (const std::string& remark : remarks) details += "; " + remark;
   const auto count = static_cast<std::int64_t>(std::min(events, static_cast<double>(most_rows)));

@@ -33,8 +33,8 @@ class LostRows {
   [[nodiscard]] std::int64_t last_id(const std::string& table);
 
   struct Summary {
-    std::int64_t events{0};
-    std::string words;
+    std::int64_t lost_event_count{0};
+    std::string description;
     TableNames tables_lacking_rows;  ///< The tables of the application that may lack some.
   };
   /// `most_rows` is how many rows the file can have held.
@@ -42,9 +42,9 @@ class LostRows {
 
   std::map<std::string, std::int64_t> max_lost_by_table;  ///< By table, where more is known than its holes tell.
   bool may_lack_definitions{false};
-  std::vector<std::string> definitions;            ///< Those that are known to be lost, such as `index by_day`.
-  std::vector<std::string> remarks;                ///< What else the application has to know.
-  std::map<std::string, std::uint64_t> put_aside;  ///< How many rows each lost-and-found table has got.
+  std::vector<std::string> lost_definitions;  ///< Those that are known to be lost, such as `index by_day`.
+  std::vector<std::string> remarks;           ///< What else the application has to know.
+  std::map<std::string, std::uint64_t> lost_and_found_counts;  ///< How many rows each lost-and-found table has got.
 
  private:
   [[nodiscard]] Statement& statement(std::string_view text, const std::string& table);

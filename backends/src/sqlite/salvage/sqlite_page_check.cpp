@@ -21,7 +21,7 @@ class PageChecker {
   using FirstBrokenPage = std::optional<PageNumber>;
 
   explicit PageChecker(const RawFile& file)
-      : file_(file), is_page_visited_(std::size_t{file.is_truncated() ? file.pages() : last_page(file)} + 1) {}
+      : file_(file), is_page_visited_(std::size_t{file.is_truncated() ? file.page_count() : last_page(file)} + 1) {}
 
   FirstBrokenPage check_tree(PageNumber root) {
     Walk walk;
@@ -46,7 +46,7 @@ class PageChecker {
   }
 
   /// Returns a page that nothing points to. Call it last, and only if all trees were whole.
-  [[nodiscard]] FirstBrokenPage unused_page() const {
+  [[nodiscard]] FirstBrokenPage find_unreferenced_page() const {
     for (PageNumber number = 1; number < is_page_visited_.size(); ++number)
       if (!is_page_visited_[number] && !file_.is_reserved(number)) return number;
     return {};
@@ -75,8 +75,9 @@ class PageChecker {
   /// end need not have been written yet. An absurdly high count is not believed.
   static PageNumber last_page(const RawFile& file) {
     constexpr PageNumber kMostUnwritten = 1U << 26U;
-    const PageNumber pages = file.header().pages;
-    return pages != 0 && (pages <= file.pages() || pages - file.pages() < kMostUnwritten) ? pages : file.pages();
+    const PageNumber pages = file.header().page_count;
+    return pages != 0 && (pages <= file.page_count() || pages - file.page_count() < kMostUnwritten) ? pages
+                                                                                                    : file.page_count();
   }
 
   /// Returns false if the number is not that of a usable page, or the page was reached before. `entry` is what the
@@ -96,7 +97,7 @@ class PageChecker {
 
   FirstBrokenPage check_overflow(PageNumber owner, const BtreeCell& cell, std::size_t usable) {
     PointerMapEntry entry{PointerMapEntry::first_overflow, owner};
-    PageNumber next = cell.overflow;
+    PageNumber next = cell.first_overflow_page;
     for (std::uint64_t left = overflow_pages(cell, usable); left != 0; --left) {
       if (!visit_page_once(next, entry)) return entry.parent;
       const std::string bytes = file_.read(next);
@@ -127,7 +128,7 @@ class PageChecker {
     if (!page || !is_consistent(*page, bytes, number == 1) || !fits_tree(walk, *page, depth)) return number;
     for (const BtreeCell& cell : page->cells) {
       if (!page->is_leaf)
-        if (const FirstBrokenPage below = descend(walk, cell.child, {PointerMapEntry::child, number}, depth + 1))
+        if (const FirstBrokenPage below = descend(walk, cell.child_page, {PointerMapEntry::child, number}, depth + 1))
           return below;
       if (page->has_rowids && !is_next_rowid(walk, *page, cell.rowid)) return number;
       if (const FirstBrokenPage overflow = check_overflow(number, cell, bytes.size())) return overflow;
@@ -157,11 +158,11 @@ void check_trees(PageChecker& check, const TableNames* only, PageCheckResult& fo
   (void)check.check_tree(1);
   const std::int64_t before = check.visited_page_count;
   for (const SchemaEntry& tree : found.definitions.all) {
-    if (tree.root == 0 || (only != nullptr && !only->contains(tree.table))) continue;
-    const PageChecker::FirstBrokenPage page = check.check_tree(tree.root);
+    if (tree.root_page == 0 || (only != nullptr && !only->contains(tree.table))) continue;
+    const PageChecker::FirstBrokenPage page = check.check_tree(tree.root_page);
     if (!page) continue;
     add_damage(found, describe_broken_page(*page, "the " + tree.type + " " + printable_line(tree.name)));
-    found.broken.insert(tree.table);
+    found.broken_tables.insert(tree.table);
   }
   found.btree_page_count = check.visited_page_count - before;
 }
@@ -175,11 +176,11 @@ PageCheckResult inspect_definitions(const RawFile& file, BtreeReader& reader) {
   const PageChecker::FirstBrokenPage page = PageChecker(file).check_tree(1);
   if (page) add_file_damage(found, describe_broken_page(*page, "the definitions"));
   found.definitions = read_definitions(file, reader, !page);
-  if (!found.definitions.is_whole) add_file_damage(found, "a definition is garbled");
+  if (!found.definitions.is_complete) add_file_damage(found, "a definition is garbled");
   return found;
 }
 
-PageCheckResult inspect(const RawFile& file, BtreeReader& reader, const TableNames* only) {
+PageCheckResult inspect_pages(const RawFile& file, BtreeReader& reader, const TableNames* only) {
   PageCheckResult found = inspect_definitions(file, reader);
   PageChecker check(file);
   check_trees(check, only, found);
@@ -193,7 +194,7 @@ PageCheckResult inspect(const RawFile& file, BtreeReader& reader, const TableNam
     add_file_damage(found, describe_broken_page(*page, "the list of free pages"));
   if (check.broken_map_page) add_file_damage(found, describe_broken_page(*check.broken_map_page, "the pointer map"));
   if (only == nullptr && found.first_damage_description.empty())
-    if (const PageChecker::FirstBrokenPage page = check.unused_page())
+    if (const PageChecker::FirstBrokenPage page = check.find_unreferenced_page())
       add_file_damage(found, "page " + std::to_string(*page) + " is neither free nor part of a table");
   return found;
 }

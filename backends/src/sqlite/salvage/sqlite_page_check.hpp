@@ -11,7 +11,7 @@ namespace waybill::sqlite::salvage {
 struct PageCheckResult {
   SchemaEntries definitions;
   std::string first_damage_description;  ///< In words. Empty if there is none.
-  TableNames broken;                     ///< The tables that have a broken page, or whose indexes have one.
+  TableNames broken_tables;              ///< The tables that have a broken page, or whose indexes have one.
   bool is_file_broken{false};            ///< The header, the definitions, the free list or the pointer map is broken.
   std::int64_t btree_page_count{
       0};  ///< How many pages the inspected tables have with their indexes, if they are whole.
@@ -21,6 +21,6 @@ struct PageCheckResult {
 [[nodiscard]] PageCheckResult inspect_definitions(const RawFile& file, BtreeReader& reader);
 /// Reads those, the free list, and the trees of the tables in `only`, or of all for a nullptr. Its memory is a bit for
 /// each page.
-[[nodiscard]] PageCheckResult inspect(const RawFile& file, BtreeReader& reader, const TableNames* only);
+[[nodiscard]] PageCheckResult inspect_pages(const RawFile& file, BtreeReader& reader, const TableNames* only);
 
 }  // namespace waybill::sqlite::salvage

@@ -14,7 +14,7 @@ namespace {
 /// A table can't be used without the indexes of its constraints, whose rows in sqlite_schema may be lost.
 bool lacks_an_index(const std::vector<SchemaEntry>& trees) {
   const auto is_of_a_constraint = [](const SchemaEntry& tree) { return tree.sql.empty(); };
-  return std::count_if(trees.begin(), trees.end(), is_of_a_constraint) < constraint_indexes(trees.front());
+  return std::count_if(trees.begin(), trees.end(), is_of_a_constraint) < constraint_index_count(trees.front());
 }
 
 }  // namespace
@@ -36,16 +36,16 @@ bool can_rebuild(std::vector<SchemaEntry> trees, const TableNames& own) {
 // broken one among them is listed as unrepairable.
 SalvagePlan plan_salvage(const PageCheckResult& found, const TableNames& own) {
   SalvagePlan plan{.definitions = found.definitions,
-                   .own = own,
+                   .waybill_tables = own,
                    .tables_to_copy = {},
                    .unrepairable_tables = {},
                    .repairs_anything = found.is_file_broken};
   for (const SchemaEntry& table : found.definitions.all) {
-    if (table.type != "table" || table.root == 0) continue;
+    if (table.type != "table" || table.root_page == 0) continue;
     const std::vector<SchemaEntry> trees = found.definitions.table_and_indexes_of(table.name);
-    const auto is_listed = [&](const SchemaEntry& tree) { return found.broken.contains(tree.table); };
+    const auto is_listed = [&](const SchemaEntry& tree) { return found.broken_tables.contains(tree.table); };
     const bool is_broken = std::any_of(trees.begin(), trees.end(), is_listed);
-    const bool is_incomplete = !found.definitions.is_whole && lacks_an_index(trees);
+    const bool is_incomplete = !found.definitions.is_complete && lacks_an_index(trees);
     // The losses are worked out from the rows of Waybill's tables and from the sequences, so those are always read.
     const bool is_read = own.contains(table.name) || table.name == "sqlite_sequence";
     if ((is_broken || is_incomplete || is_read) && can_rebuild(trees, own)) {

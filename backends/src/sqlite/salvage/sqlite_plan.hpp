@@ -9,7 +9,7 @@ namespace waybill::sqlite::salvage {
 /// `unrepairable_tables` is rebuilt from its readable rows.
 struct SalvagePlan {
   SchemaEntries definitions;
-  TableNames own;
+  TableNames waybill_tables;
   TableNames tables_to_copy;       ///< They are whole, so their pages are copied as they are.
   TableNames unrepairable_tables;  ///< Only the application could rebuild them, so their pages are copied too.
   bool repairs_anything{false};    ///< Otherwise the file is not replaced.

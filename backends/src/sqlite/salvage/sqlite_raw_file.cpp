@@ -76,8 +76,8 @@ FileHeader header_of(std::string_view first, std::string_view second) {
     return header;
   }
   header.is_intact = true;
-  header.reserved = static_cast<std::uint32_t>(big_endian(first, 20, 1));
-  if (word(24) == word(92)) header.pages = word(28);
+  header.reserved_bytes_per_page = static_cast<std::uint32_t>(big_endian(first, 20, 1));
+  if (word(24) == word(92)) header.page_count = word(28);
   if (word(52) != 0) header.auto_vacuum = word(64) != 0 ? 2 : 1;
   if (word(56) == SQLITE_UTF16LE || word(56) == SQLITE_UTF16BE) header.encoding = static_cast<int>(word(56));
   header.user_version = static_cast<std::int32_t>(word(60));
@@ -117,7 +117,7 @@ RawFile::RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal)
   std::sort(wal_frames_by_page_.begin(), wal_frames_by_page_.end());
   page_count_ = static_cast<PageNumber>(size_of(file) / page_size);
   if (!wal_frames_by_page_.empty())
-    page_count_ = std::max(page_count_, std::min(wal_frames_by_page_.back().first, index.pages));
+    page_count_ = std::max(page_count_, std::min(wal_frames_by_page_.back().first, index.page_count));
   header_ = header_of(read(1), read(2));
 }
 
@@ -139,7 +139,7 @@ std::string RawFile::read(PageNumber number) const {
       behind != wal_frames_by_page_.begin() && behind[-1].first == number
           ? bytes_at(wal_, wal_frame_offset(behind[-1].second, page_size_) + kWalFrameHeaderBytes, page_size_)
           : bytes_at(file_, (std::int64_t{number} - 1) * page_size_, page_size_);
-  if (!page.empty()) page.resize(page_size_ - header_.reserved);
+  if (!page.empty()) page.resize(page_size_ - header_.reserved_bytes_per_page);
   return page;
 }
 
@@ -151,7 +151,7 @@ std::vector<PageUse> RawFile::page_uses() const {
   const std::string first = header_.is_intact ? read(1) : std::string{};
   std::int64_t missing = first.empty() ? -1 : std::int64_t{page_number_at(first, 36)};
   for (PageNumber trunk = first.empty() ? 0 : page_number_at(first, 32); trunk != 0 && missing > 0;) {
-    const std::optional<PageNumber> leaves = mark_free(trunk, uses);
+    const std::optional<PageNumber> leaves = mark_freelist_leaves(trunk, uses);
     if (!leaves) break;
     missing -= 1 + std::int64_t{*leaves};
     trunk = page_number_at(read(trunk), 0);
@@ -164,15 +164,16 @@ std::vector<PageUse> RawFile::page_uses() const {
                                                                                  : PageUse::unknown;
   }
   for (PageNumber page = 2; missing != 0 && header_.auto_vacuum == 0 && page <= page_count_; ++page)
-    mark_free(page, uses);
+    mark_freelist_leaves(page, uses);
   // A file that has shrunk keeps its old end until the next checkpoint.
-  for (PageNumber page = page_count_; header_.pages != 0 && page > header_.pages; --page) uses[page] = PageUse::free;
+  for (PageNumber page = page_count_; header_.page_count != 0 && page > header_.page_count; --page)
+    uses[page] = PageUse::free;
   return uses;
 }
 
 // A trunk has the next trunk at the offset 0, the number of its leaves at 4, and their page numbers from 8 on.
-std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageUse>& uses) const {
-  const PageNumber last = std::max(page_count_, header_.pages);
+std::optional<PageNumber> RawFile::mark_freelist_leaves(PageNumber trunk, std::vector<PageUse>& uses) const {
+  const PageNumber last = std::max(page_count_, header_.page_count);
   const std::string page = read(trunk);
   if (page.empty() || page_number_at(page, 0) > last || page_number_at(page, 4) > page.size() / 4 - 2) return {};
   std::vector<PageNumber> leaves(page_number_at(page, 4));
@@ -187,7 +188,7 @@ std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageU
 // Each entry has a byte for the page's type, and four for its parent.
 PageNumber RawFile::pointer_map_page_of(PageNumber number) const {
   if (header_.auto_vacuum == 0 || number < 2) return 0;
-  const PageNumber group = (page_size_ - header_.reserved) / kPointerMapEntryBytes + 1;
+  const PageNumber group = (page_size_ - header_.reserved_bytes_per_page) / kPointerMapEntryBytes + 1;
   const PageNumber map = (number - 2) / group * group + 2;
   return map == kLockByteOffset / page_size_ + 1 ? map + 1 : map;
 }
@@ -204,7 +205,7 @@ PointerMapEntry RawFile::pointer_map_entry(PageNumber number) const {
   if (bytes.empty()) return {};
   const std::size_t at = std::size_t{number - map - 1} * kPointerMapEntryBytes;
   const PageNumber parent = page_number_at(bytes, at + 1);
-  return parent <= std::max(page_count_, header_.pages) ? PointerMapEntry{bytes[at], parent} : PointerMapEntry{};
+  return parent <= std::max(page_count_, header_.page_count) ? PointerMapEntry{bytes[at], parent} : PointerMapEntry{};
 }
 
 PageNumber RawFile::parent_of(PageNumber number) const {

@@ -21,10 +21,10 @@ enum class PageUse : std::uint8_t { unknown, in_use, free };
 /// What a rebuilt file takes over from the first 100 bytes. The defaults stand in for a header that is lost.
 struct FileHeader {
   bool is_intact{false};
-  std::uint32_t reserved{0};  ///< The bytes at the end of each page that are not SQLite's.
-  PageNumber pages{0};        ///< 0 if it is not known.
-  int auto_vacuum{0};         ///< The number that the pragma takes.
-  int encoding{1};            ///< SQLITE_UTF8, SQLITE_UTF16LE or SQLITE_UTF16BE.
+  std::uint32_t reserved_bytes_per_page{0};  ///< The bytes at the end of each page that are not SQLite's.
+  PageNumber page_count{0};                  ///< 0 if it is not known.
+  int auto_vacuum{0};                        ///< The number that the pragma takes.
+  int encoding{1};                           ///< SQLITE_UTF8, SQLITE_UTF16LE or SQLITE_UTF16BE.
   std::int32_t user_version{0};
   std::int32_t application_id{0};
   std::uint32_t schema_format{4};  ///< Below 4, an index ignores DESC.
@@ -64,7 +64,7 @@ class RawFile {
   [[nodiscard]] const FileHeader& header() const noexcept { return header_; }
   [[nodiscard]] std::uint32_t page_size() const noexcept { return page_size_; }
   /// Returns the last page that is on the disk.
-  [[nodiscard]] PageNumber pages() const noexcept { return page_count_; }
+  [[nodiscard]] PageNumber page_count() const noexcept { return page_count_; }
   /// Returns the page without its reserved bytes, or nothing if the file lacks any of it or the disk can't read it.
   [[nodiscard]] std::string read(PageNumber number) const;
   /// Returns what is known of each page, by its number.
@@ -78,11 +78,11 @@ class RawFile {
   /// Returns whether the page is part of the pointer map, or is the one that SQLite leaves empty for its locks.
   [[nodiscard]] bool is_reserved(PageNumber number) const;
   /// Returns whether the file ends before its last page does.
-  [[nodiscard]] bool is_truncated() const noexcept { return !has_commits_in_wal_ && page_count_ < header_.pages; }
+  [[nodiscard]] bool is_truncated() const noexcept { return !has_commits_in_wal_ && page_count_ < header_.page_count; }
 
  private:
   /// Marks the pages that a trunk of the free list names. Returns how many, or nothing if the page is no trunk.
-  std::optional<PageNumber> mark_free(PageNumber trunk, std::vector<PageUse>& uses) const;
+  std::optional<PageNumber> mark_freelist_leaves(PageNumber trunk, std::vector<PageUse>& uses) const;
 
   sqlite3_file* file_;
   sqlite3_file* wal_;

@@ -45,12 +45,12 @@ class TableRebuilder {
   // rowids are recovered before the indexes are compared, or their rows would be reported as lost. Those without rowids
   // come afterwards, since until then they can't be told from the pages of indexes.
   void run(std::int64_t marked_id) {
-    lost_rows_.may_lack_definitions = !plan_.definitions.is_whole;
+    lost_rows_.may_lack_definitions = !plan_.definitions.is_complete;
     create_trees();
-    skip_tree(plan_.tables_to_copy);
+    skip_trees_of(plan_.tables_to_copy);
     for (TableOrIndex& tree : trees_)
       if (!tree.is_index()) copy_table(tree);
-    skip_tree(plan_.unrepairable_tables);
+    skip_trees_of(plan_.unrepairable_tables);
     recover_orphan_pages(true);
     remove_zeroed_events();
     lost_rows_.begin();
@@ -62,19 +62,19 @@ class TableRebuilder {
   }
 
  private:
-  [[nodiscard]] bool is_rebuilt(const std::string& table) const {
+  [[nodiscard]] bool needs_rebuild(const std::string& table) const {
     return !plan_.tables_to_copy.contains(table) && !plan_.unrepairable_tables.contains(table);
   }
 
   /// Marks the pages of tables that are not rebuilt as used, so that they are not taken for orphans.
-  void skip_tree(const TableNames& tables) {
+  void skip_trees_of(const TableNames& tables) {
     for (const SchemaEntry& tree : plan_.definitions.all)
-      if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.skip_tree(tree.root);
+      if (tree.root_page != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.skip_tree(tree.root_page);
   }
 
   void record_lost_definition(const SchemaEntry& definition) {
     lost_rows_.may_lack_definitions = true;
-    lost_rows_.definitions.push_back(definition.type + " " + definition.name);
+    lost_rows_.lost_definitions.push_back(definition.type + " " + definition.name);
   }
 
   /// The plan has checked the indexes of known tables only. An index whose table has lost its definition is created
@@ -83,7 +83,7 @@ class TableRebuilder {
   bool may_create(const SchemaEntry& index) {
     if (plan_.definitions.table_and_indexes_of(index.table).front().type == "table") return true;
     const auto table = first_text(draft_.statements().get(texts::definition_of).add(index.table));
-    return table && can_rebuild({{"table", index.table, index.table, 0, *table}, index}, plan_.own);
+    return table && can_rebuild({{"table", index.table, index.table, 0, *table}, index}, plan_.waybill_tables);
   }
 
   void create(const SchemaEntry& definition) {
@@ -103,20 +103,21 @@ class TableRebuilder {
   void create_trees() {
     for (const bool indexes : {false, true}) {
       for (const SchemaEntry& definition : plan_.definitions.all)
-        if (definition.root != 0 && (definition.type == "index") == indexes && is_rebuilt(definition.table))
+        if (definition.root_page != 0 && (definition.type == "index") == indexes && needs_rebuild(definition.table))
           create(definition);
       if (!lost_rows_.may_lack_definitions) continue;
       for (const backends::MissingPart& part : missing_own_parts(draft_.statements()))
-        if (part.index.empty() != indexes && (!indexes || part.table != backends::kJobsName) && is_rebuilt(part.table))
-          draft_.try_run(part.text);
+        if (part.index.empty() != indexes && (!indexes || part.table != backends::kJobsName) &&
+            needs_rebuild(part.table))
+          draft_.try_run(part.create_sql);
     }
-    trees_ = draft_.trees([&](const std::string& table) { return is_rebuilt(table); });
+    trees_ = draft_.trees([&](const std::string& table) { return needs_rebuild(table); });
     for (const SchemaEntry& definition : plan_.definitions.all) {
-      if (definition.root == 0 || !is_rebuilt(definition.table)) continue;
+      if (definition.root_page == 0 || !needs_rebuild(definition.table)) continue;
       if (TableOrIndex* tree = find(definition.name))
-        tree->root = definition.root;
+        tree->root_page = definition.root_page;
       else if (definition.type == "index" || definition.name.starts_with("sqlite_"))
-        knows_all_trees_ &= reader_.skip_tree(definition.root);
+        knows_all_trees_ &= reader_.skip_tree(definition.root_page);
     }
   }
 
@@ -131,15 +132,15 @@ class TableRebuilder {
   bool remember_sequence(const Record& record) {
     if (record.fields.size() != 2 || record.fields[1].type != SQLITE_INTEGER) return false;
     const std::string table = draft_.text_of(record.fields[0]);
-    const bool is_there = !is_rebuilt(table) || find(table) != nullptr;
+    const bool is_there = !needs_rebuild(table) || find(table) != nullptr;
     if (is_there) last_id_by_table_[table] = record.fields[1].integer;
     return is_there;
   }
 
-  void insert_or_put_aside(const TableOrIndex* table, const Record& record) {
+  void insert_or_quarantine(const TableOrIndex* table, const Record& record) {
     if (table != nullptr && (table->name == kSequenceTable ? remember_sequence(record) : draft_.insert(*table, record)))
       return;
-    ++lost_rows_.put_aside[draft_.put_aside(record)];
+    ++lost_rows_.lost_and_found_counts[draft_.add_to_lost_and_found(record)];
   }
 
   /// Inserts the rows that can be reached from the table's root, and records its holes. A stale pointer may lead to a
@@ -150,24 +151,24 @@ class TableRebuilder {
       bool fits = !page.has_records() || page.cells.empty();
       if (!fits)
         reader_.read_records(number, page,
-                             [&](const Record& one) { fits = fits || table.fit(one) != RecordMatch::no; });
+                             [&](const Record& one) { fits = fits || table.match_record(one) != RecordMatch::no; });
       return fits || !page.is_leaf;
     };
-    table.unreadable_parts =
-        reader_.walk(table.root, belongs_to_tree, [&](const Record& record) { insert_or_put_aside(&table, record); });
+    table.unreadable_parts = reader_.walk(table.root_page, belongs_to_tree,
+                                          [&](const Record& record) { insert_or_quarantine(&table, record); });
   }
 
   // Returns whether an orphan belongs to an index, whose entries need not be saved. Types alone can't tell an index
   // from a table WITHOUT ROWID whose definition is lost, so one of the entries must match a row that has been rebuilt.
-  bool is_of_an_index(PageNumber number, const BtreePage& page) {
+  bool belongs_to_index(PageNumber number, const BtreePage& page) {
     bool is_found = false;
     for (const TableOrIndex& index : trees_) {
       const TableOrIndex* table =
           index.is_index() && !index.unreadable_parts.pages.empty() ? find(index.table) : nullptr;
       if (table == nullptr || page.has_rowids) continue;
       reader_.read_records(number, page, [&](const Record& entry) {
-        is_found = is_found ||
-                   (index.fit(entry) == RecordMatch::exactly && draft_.has_row_for_index_entry(*table, index, entry));
+        is_found = is_found || (index.match_record(entry) == RecordMatch::exactly &&
+                                draft_.has_row_for_index_entry(*table, index, entry));
       });
     }
     return is_found;
@@ -193,9 +194,9 @@ class TableRebuilder {
       if (tree.unreadable_parts.pages.empty() || tree.has_rowids != page.has_rowids) continue;
       RecordMatch worst = RecordMatch::exactly;
       reader_.read_records(number, page, [&](const Record& record) {
-        worst =
-            std::min(worst, record.rowid && !tree.unreadable_parts.contains_rowid(*record.rowid) ? RecordMatch::no
-                                                                                                 : tree.fit(record));
+        worst = std::min(worst, record.rowid && !tree.unreadable_parts.contains_rowid(*record.rowid)
+                                    ? RecordMatch::no
+                                    : tree.match_record(record));
       });
       if (worst != RecordMatch::no) possible.push_back(&tree);
       if (worst == RecordMatch::exactly) exact.push_back(&tree);
@@ -220,12 +221,12 @@ class TableRebuilder {
       return;
     reader_.visit_orphan_pages([&](PageNumber number, const BtreePage& page) {
       if (page.has_rowids != with_rowids) return false;
-      if (is_of_an_index(number, page)) return true;
+      if (belongs_to_index(number, page)) return true;
       const std::vector<const TableOrIndex*> owners = possible_owners(number, page);
       const auto is_index = [](const TableOrIndex* tree) { return tree != nullptr && tree->is_index(); };
       if (std::all_of(owners.begin(), owners.end(), is_index)) return true;
       const TableOrIndex* owner = owners.size() == 1 && reader_.is_in_use(number) ? owners.front() : nullptr;
-      reader_.read_records(number, page, [&](const Record& one) { insert_or_put_aside(owner, one); });
+      reader_.read_records(number, page, [&](const Record& one) { insert_or_quarantine(owner, one); });
       return true;
     });
   }
@@ -233,8 +234,8 @@ class TableRebuilder {
   /// Deletes the events whose last overflow page was zeroed, and adds their ids to the table's holes.
   void remove_zeroed_events() {
     for (TableOrIndex& table : trees_) {
-      if (!plan_.own.contains(table.name)) continue;
-      for (const std::int64_t id : zeroed_events(draft_.statements(), table.name)) {
+      if (!plan_.waybill_tables.contains(table.name)) continue;
+      for (const std::int64_t id : find_zeroed_event_ids(draft_.statements(), table.name)) {
         draft_.try_run("DELETE FROM " + table.name + " WHERE rowid = " + std::to_string(id));
         if (id != INT64_MIN) table.unreadable_parts.add({id - 1, id});
       }
@@ -245,7 +246,7 @@ class TableRebuilder {
   // which rows its table had, whereas holes only tell where rows may have been.
   void compare_with_index(TableOrIndex& index) {
     TableOrIndex* table = find(index.table);
-    const bool compares = table != nullptr && !table->rowid.empty() && index.indexes_every_row &&
+    const bool compares = table != nullptr && !table->rowid_name.empty() && index.indexes_every_row &&
                           !lost_rows_.has_exact_losses(table->name);
     const auto compare = [&](const Record& entry) {
       const Field& id = entry.fields.back();
@@ -253,13 +254,13 @@ class TableRebuilder {
       lost_rows_.add_row(table->name, id.integer, draft_.text_of(entry.fields.front()));
     };
     index.unreadable_parts = reader_.walk(
-        index.root, [](PageNumber, const BtreePage& page) { return !page.has_rowids; }, compare);
+        index.root_page, [](PageNumber, const BtreePage& page) { return !page.has_rowids; }, compare);
     if (compares) lost_rows_.finish_index_comparison(table->name, index.unreadable_parts.ranges.empty());
   }
 
   // A hole may span a long history of purged events, and so overstate the loss. At most those ids up to `last_id` are
   // lost that are neither in the outbox or its archive, nor counted as purged or dropped (`ids_accounted_for`).
-  void limit_losses_by_counters(std::int64_t last_id) {
+  void cap_loss_estimate(std::int64_t last_id) {
     TableOrIndex* outbox = find(backends::kOutboxName);
     if (outbox == nullptr || outbox->unreadable_parts.ranges.empty() || last_id <= 0) return;
     const std::int64_t most = last_id - draft_.statements().integer(texts::ids_accounted_for);
@@ -270,7 +271,7 @@ class TableRebuilder {
   // Without AUTOINCREMENT, the next id follows the highest one that is left.
   bool may_reuse_ids(const TableOrIndex& table) {
     const auto is_key = [](const TableOrIndex::Column& column) { return column.is_rowid; };
-    return !plan_.own.contains(table.name) && !last_id_by_table_.contains(table.name) &&
+    return !plan_.waybill_tables.contains(table.name) && !last_id_by_table_.contains(table.name) &&
            table.unreadable_parts.contains_rowid(INT64_MAX) &&
            std::any_of(table.columns.begin(), table.columns.end(), is_key);
   }
@@ -286,7 +287,7 @@ class TableRebuilder {
         last_id_by_table_.contains(outbox) || (sequences != nullptr && sequences->unreadable_parts.ranges.empty());
     const std::int64_t committed = knows_last ? last_id_by_table_[outbox] : marked_id;
     if (committed > 0) last_id_by_table_[outbox] = committed;
-    if (!lost_rows_.has_exact_losses(outbox)) limit_losses_by_counters(std::max(committed, marked_id));
+    if (!lost_rows_.has_exact_losses(outbox)) cap_loss_estimate(std::max(committed, marked_id));
     for (const TableOrIndex& table : trees_) {
       if (table.is_index() || table.unreadable_parts.ranges.empty() || lost_rows_.has_exact_losses(table.name))
         continue;
@@ -313,7 +314,7 @@ class TableRebuilder {
     draft_.try_run("PRAGMA writable_schema = ON");
     for (const bool triggers : {false, true})
       for (const SchemaEntry& one : plan_.definitions.all)
-        if (one.root == 0 && (one.type == "trigger") == triggers &&
+        if (one.root_page == 0 && (one.type == "trigger") == triggers &&
             draft_.statements().get(texts::add_definition).add(one.type, one.name, one.table, one.sql).run() == 0)
           record_lost_definition(one);
     draft_.try_run("PRAGMA writable_schema = OFF");

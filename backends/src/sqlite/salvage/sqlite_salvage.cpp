@@ -150,10 +150,10 @@ class InPlaceReplacement {
 void execute(sqlite3* draft, const std::string& sql) { driver_of(draft).execute(sql, "rebuild"); }
 
 /// Setting user_version writes the first page, without which the backup would finish at its first step.
-void start_draft(sqlite3* draft, std::uint32_t page_size, const FileHeader& header) {
+void initialize_draft(sqlite3* draft, std::uint32_t page_size, const FileHeader& header) {
   const char* encoding = header.encoding == SQLITE_UTF8 ? "8" : header.encoding == SQLITE_UTF16LE ? "16le" : "16be";
   execute(draft, "PRAGMA page_size = " + std::to_string(page_size));
-  auto reserved = static_cast<int>(header.reserved);
+  auto reserved = static_cast<int>(header.reserved_bytes_per_page);
   sqlite3_file_control(draft, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
   execute(draft, std::string("PRAGMA encoding = 'UTF-") + encoding +
                      "'; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA auto_vacuum = " +
@@ -170,17 +170,18 @@ LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, BtreeReade
   create_empty_trees_for_copy(handle, plan.definitions, plan.unrepairable_tables);
   copy_trees(damaged, handle, plan.definitions, plan.tables_to_copy);
   DraftDatabase draft(handle, header.encoding);
-  LostRows lost(draft.statements(), options.clock->now(), plan.own);
+  LostRows lost(draft.statements(), options.clock->now(), plan.waybill_tables);
   execute(handle, "BEGIN; PRAGMA user_version = " + std::to_string(header.user_version) +
                       "; PRAGMA application_id = " + std::to_string(header.application_id));
   rebuild(damaged, reader, plan, draft, read_high_water_mark(real_path_of(options.path)), lost);
   std::set<std::string> event_tables{backends::kOutboxName, backends::kJobsName};
   if (options.table) event_tables.insert(options.table->table);
-  const std::int64_t bytes = std::int64_t{header.pages == 0 ? UINT32_MAX : header.pages} * damaged.page_size();
+  const std::int64_t bytes =
+      std::int64_t{header.page_count == 0 ? UINT32_MAX : header.page_count} * damaged.page_size();
   LostRows::Summary summary = lost.summary(event_tables, bytes / kMinEventRowBytes);
-  if (!header.is_intact) summary.words += "; the header is lost, so user_version and application_id are 0";
+  if (!header.is_intact) summary.description += "; the header is lost, so user_version and application_id are 0";
   execute(handle, "COMMIT");
-  summary.words += repair_dependent_objects(handle, summary.tables_lacking_rows, lost.may_lack_definitions);
+  summary.description += repair_dependent_objects(handle, summary.tables_lacking_rows, lost.may_lack_definitions);
   // These come last, because SQLite may move pages when it creates a table, and it can't move a broken one.
   copy_trees(damaged, handle, plan.definitions, plan.unrepairable_tables);
   return summary;
@@ -189,14 +190,14 @@ LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, BtreeReade
 // Writes the report into the draft, so that a power cut can't separate the new content from its report.
 void write_salvage_report(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
   Statements statements(driver_of(draft));
-  notes::kSalvaged.write(statements, format_time(now) + ": " + summary.words);
-  backends::add_to_counter(statements, backends::kSalvageLostCounter, summary.events);
+  notes::kSalvaged.write(statements, format_time(now) + ": " + summary.description);
+  backends::add_to_counter(statements, backends::kSalvageLostCounter, summary.lost_event_count);
   statements.named("set_counter").add(backends::kLastSalvageCounter, now).run();
-  if (summary.events > 0) record_gap_for_replay(statements, now);
+  if (summary.lost_event_count > 0) record_gap_for_replay(statements, now);
 }
 
 /// Runs `init` on the draft, for what Waybill's own definitions and notes have lost.
-void complete_draft(SqliteOptions options, const std::string& draft) {
+void run_init_on_draft(SqliteOptions options, const std::string& draft) {
   options.path = draft;
   options.durability = Durability::normal;
   options.log = {};
@@ -204,8 +205,8 @@ void complete_draft(SqliteOptions options, const std::string& draft) {
   create_tables(options);
   // A draft that counts as damaged would be salvaged again and again, until the copies fill the disk.
   Connection connection(options);
-  if (const auto damage = find_damage(connection.handle(), Check::whole); damage && damage->is_repairable)
-    throw StorageError(ErrorCode::corrupt, "what was rebuilt is damaged too: " + damage->words);
+  if (const auto damage = find_damage(connection.handle(), Check::all_tables); damage && damage->is_repairable)
+    throw StorageError(ErrorCode::corrupt, "what was rebuilt is damaged too: " + damage->description);
 }
 
 void remove_files(const std::string& name) {
@@ -222,9 +223,9 @@ std::int64_t disk_bytes_needed(const std::string& path) {
 /// Plans the salvage from a new inspection, because the first one ran without the lock. Of the first one's results,
 /// only the damage in Waybill's own tables is kept, since a check of the pages can't see wrong rows.
 SalvagePlan plan_under_lock(const RawFile& file, BtreeReader& reader, const Damage& damage, const TableNames& own) {
-  PageCheckResult found = inspect(file, reader, nullptr);
-  for (const std::string& table : damage.broken)
-    if (own.contains(table)) found.broken.insert(table);
+  PageCheckResult found = inspect_pages(file, reader, nullptr);
+  for (const std::string& table : damage.broken_tables)
+    if (own.contains(table)) found.broken_tables.insert(table);
   found.is_file_broken = found.is_file_broken || found.definitions.all.empty();
   return plan_salvage(found, own);
 }
@@ -238,20 +239,20 @@ SalvageResult build_draft_and_replace(const SqliteOptions& options, const std::s
   InPlaceReplacement replacement(path, options.busy_timeout);
   std::uint32_t page_size = replacement.page_size();
   if (page_size == 0) page_size = options.profile == SqliteProfile::device ? 512 : 4096;
-  start_draft(draft.get(), page_size, replacement.read(page_size).header());
+  initialize_draft(draft.get(), page_size, replacement.read(page_size).header());
   replacement.lock(draft.get());
   const RawFile damaged = replacement.read(page_size);
   BtreeReader reader(damaged);
   const SalvagePlan plan = plan_under_lock(damaged, reader, damage, own);
   if (!plan.repairs_anything) return {{}, plan.unrepairable_tables};
   LostRows::Summary summary = fill_draft(draft.get(), damaged, reader, plan, options);
-  summary.words += "; the damaged file is kept as '" + std::filesystem::path(kept).filename().string() + "'";
-  complete_draft(options, draft_path_for(kept));
+  summary.description += "; the damaged file is kept as '" + std::filesystem::path(kept).filename().string() + "'";
+  run_init_on_draft(options, draft_path_for(kept));
   write_salvage_report(draft.get(), summary, options.clock->now());
   replacement.copy_damaged_file_to(kept);
   may_be_replaced = true;
   replacement.commit();
-  return {summary.words, plan.unrepairable_tables};
+  return {summary.description, plan.unrepairable_tables};
 }
 
 }  // namespace
@@ -266,7 +267,7 @@ SalvageResult salvage_file(const SqliteOptions& options, const std::string& kept
   const std::string refusal = "'" + options.path + "' is damaged and stays as it is, because ";
   if (!damage.is_repairable)
     throw SalvageFailedError(ErrorCode::corrupt, refusal + describe_unrepairable_tables(damage.unrepairable_tables) +
-                                                     " (" + damage.words + ")");
+                                                     " (" + damage.description + ")");
   const std::string path = real_path_of(options.path);
   remove_files(kept);  // An interrupted salvage may have left half a copy and a draft.
   remove_files(draft_path_for(kept));

@@ -17,7 +17,7 @@ namespace waybill::sqlite::salvage {
 void finish_salvage(const std::string& real_path, const std::string& kept);
 
 struct SalvageResult {
-  std::string losses;  ///< In words. Empty if there was nothing to mend after all, and the file is as it was.
+  std::string loss_description;  ///< In words. Empty if there was nothing to mend after all, and the file is as it was.
   TableNames unrepairable_tables;  ///< As in SalvagePlan.
 };
 

@@ -23,7 +23,10 @@ void write_big_endian_u32(std::string& bytes, std::size_t at, std::uint32_t valu
 class BtreeCopier {
  public:
   BtreeCopier(const RawFile& from, sqlite3_file* to, PageNumber pages)
-      : damaged_file_(from), draft_file_(to), last_draft_page_(pages), is_page_copied_(std::size_t{from.pages()} + 1) {}
+      : damaged_file_(from),
+        draft_file_(to),
+        last_draft_page_(pages),
+        is_page_copied_(std::size_t{from.page_count()} + 1) {}
 
   /// Copies the page `number` and all below it to the draft's page `target`. An interior cell begins with its child's
   /// number, a cell that overflows ends with that of its first overflow page, and the rightmost child is at the offset
@@ -35,15 +38,15 @@ class BtreeCopier {
     if (!page) return write_page(target, {});
     std::string bytes = old;
     const auto copy_child = [&](PageNumber child, std::size_t pointer) {
-      const PageNumber place = append({PointerMapEntry::child, target});
+      const PageNumber place = allocate_page({PointerMapEntry::child, target});
       write_big_endian_u32(bytes, pointer, place);
       copy_page(child, place, depth + 1);
     };
     for (const BtreeCell& cell : page->cells) {
       if (!cell.is_intact) continue;
-      if (!page->is_leaf) copy_child(cell.child, cell.begin);
+      if (!page->is_leaf) copy_child(cell.child_page, cell.begin);
       if (const std::uint64_t pages = overflow_pages(cell, old.size()); pages != 0)
-        write_big_endian_u32(bytes, cell.end - 4, copy_overflow(cell.overflow, pages, target));
+        write_big_endian_u32(bytes, cell.end - 4, copy_overflow(cell.first_overflow_page, pages, target));
     }
     if (!page->is_leaf) copy_child(page->rightmost_child, 8);
     write_page(target, std::move(bytes));
@@ -85,7 +88,7 @@ class BtreeCopier {
 
   /// Allocates the draft's next page, writes its entry in the pointer map, and returns its number. Both files have
   /// their pointer maps in the same places, so the damaged file can tell which pages to skip.
-  PageNumber append(PointerMapEntry entry) {
+  PageNumber allocate_page(PointerMapEntry entry) {
     while (damaged_file_.is_reserved(++last_draft_page_)) write_page(last_draft_page_, {});
     if (const PageNumber map = damaged_file_.pointer_map_page_of(last_draft_page_); map != 0) {
       std::string bytes(kPointerMapEntryBytes, static_cast<char>(entry.type));
@@ -98,10 +101,10 @@ class BtreeCopier {
   /// Returns the first page of the new chain, which ends where the old one can't be read.
   PageNumber copy_overflow(PageNumber number, std::uint64_t pages, PageNumber owner) {
     std::string bytes = read_page_unless_copied(number);
-    const PageNumber first = bytes.empty() ? 0 : append({PointerMapEntry::first_overflow, owner});
+    const PageNumber first = bytes.empty() ? 0 : allocate_page({PointerMapEntry::first_overflow, owner});
     for (PageNumber place = first; place != 0;) {
       std::string following = --pages != 0 ? read_page_unless_copied(page_number_at(bytes, 0)) : std::string{};
-      const PageNumber next = following.empty() ? 0 : append({PointerMapEntry::later_overflow, place});
+      const PageNumber next = following.empty() ? 0 : allocate_page({PointerMapEntry::later_overflow, place});
       if (pages != 0) write_big_endian_u32(bytes, 0, next);
       write_page(std::exchange(place, next), std::exchange(bytes, std::move(following)));
     }
@@ -148,7 +151,7 @@ void copy_trees(const RawFile& damaged, sqlite3* draft, const SchemaEntries& def
   Statements statements(driver_of(draft));
   std::vector<std::pair<PageNumber, PageNumber>> roots;
   for (const SchemaEntry& tree : trees_to_copy(definitions, tables))
-    roots.emplace_back(tree.root, first_integer(statements.get(sql::sqlite::root_of).add(tree.name)).value());
+    roots.emplace_back(tree.root_page, first_integer(statements.get(sql::sqlite::root_of).add(tree.name)).value());
   BtreeCopier copy(damaged, open_file_of(draft, SQLITE_FCNTL_FILE_POINTER),
                    static_cast<PageNumber>(statements.integer("PRAGMA page_count")));
   for (const auto& [from, to] : roots) copy.copy_page(from, to);

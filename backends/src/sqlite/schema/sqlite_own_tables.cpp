@@ -55,7 +55,7 @@ TableNames own_tables(const backends::Driver& driver) {
   if (!has_table(statements, "waybill_note")) return tables;
   for (const std::string& table : note_names_with_prefix(statements, notes::kApplicationsTable)) tables.erase(table);
   for (const std::string table : {backends::kJobsName, "biz_message_event_archive"})
-    if (is_application_owned(statements, shape_rules(), table)) tables.erase(table);
+    if (is_application_owned(statements, drift_check_rules(), table)) tables.erase(table);
   for (const std::string_view prefix : {notes::kServedTable, notes::kCopiedFields})
     for (std::string& table : note_names_with_prefix(statements, prefix)) tables.insert(std::move(table));
   return tables;

@@ -46,7 +46,7 @@ std::vector<MissingPart> missing_parts_of_script(Statements& statements, const s
         part == there.end() || ::strcasecmp(part->second.c_str(), table.c_str()) != 0)
       missing.push_back({table, name == table ? "" : name, std::string(parts->text(3))});
   }
-  return own_parts(statements, shape_rules(), std::move(missing));
+  return own_parts(statements, drift_check_rules(), std::move(missing));
 }
 
 /// Like missing_parts_of_script(), but throws if another table's index has the name of a missing one. Waybill's queries
@@ -68,7 +68,7 @@ void run_migrations(Statements& statements, std::size_t found) {
   // A database that was restored from a dump of the schema alone has the tables, but no record of the migrations. They
   // are then only recorded, and whatever the dump lacks is created later as a missing part.
   const bool are_made = found == 0 && has_table(statements, backends::kOutboxName);
-  const bool has_their_jobs = is_application_owned(statements, shape_rules(), backends::kJobsName);
+  const bool has_their_jobs = is_application_owned(statements, drift_check_rules(), backends::kJobsName);
   const TableNames theirs = found == 0 && !are_made ? find_application_made_tables(statements) : TableNames{};
   statements.driver().execute(std::string(texts::create_version_table), "migrate");
   for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
@@ -96,10 +96,11 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
   if (lacks_inbox_default(statements))
     run.change("change", "column consume_time of biz_event_inbox to have the current time as its default",
                [&] { add_inbox_default(statements); });
-  run.bring_up_to_date(found, {.rules = shape_rules(),
-                               .missing = [&] { return missing_parts_or_name_clash(statements, script); },
-                               .migrate = [&](std::size_t from) { run_migrations(statements, from); },
-                               .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
+  run.bring_up_to_date(found,
+                       {.rules = drift_check_rules(),
+                        .missing = [&] { return missing_parts_or_name_clash(statements, script); },
+                        .migrate = [&](std::size_t from) { run_migrations(statements, from); },
+                        .mend = [&](const backends::TableDrift& drift) { repair_table_drift(statements, drift); }});
 }
 
 /// `at_once` runs the work that it is given in one transaction, or directly when only a plan is made.

@@ -31,7 +31,7 @@ TableShape read_table_shape(Statements& statements, const std::string& table) {
   for (const std::string& part : create_statements_of(statements, table)) script += part + "\n;";
   TableShape shape = backends::parse_table_shape(script, table);
   if (const ColumnShape* id = shape.column("id"); id != nullptr && id->auto_increment)
-    shape.last_id = first_integer(statements.get(sql::sqlite::last_event_id).add(table)).value_or(0);
+    shape.last_assigned_id = first_integer(statements.get(sql::sqlite::last_event_id).add(table)).value_or(0);
   return shape;
 }
 
@@ -52,7 +52,7 @@ std::string repaired_collation_for(const ColumnShape& real, const ColumnShape& /
 // A CHECK that a tool has dropped is not restored: it would refuse values that writers have sent since.
 std::string column_definition_sql(const ColumnShape& column) {
   return column.name + " " + column.type + (column.not_null ? " NOT NULL" : "") +
-         (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) + column.rest;
+         (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) + column.ignored_clauses;
 }
 
 /// Rebuilds a table with the statement `create`, as SQLite can't alter a column. `values` are the expressions over the
@@ -71,7 +71,7 @@ void rebuild_table(Statements& statements, const std::string& table, const std::
 /// Rebuilds the table with its drifted columns corrected and its missing ones added. Other columns and the constraints
 /// keep their text, and a NULL that a corrected column may not have is replaced by the column's default.
 void repair_columns(Statements& statements, const backends::TableDrift& drift) {
-  const TableShape& table = drift.real;
+  const TableShape& table = drift.actual;
   std::string definitions;
   std::string columns;
   std::string values;
@@ -85,15 +85,16 @@ void repair_columns(Statements& statements, const backends::TableDrift& drift) {
     const bool is_key = real.name == "id" && (table.primary_key.empty() || table.primary_key == std::vector{real.name});
     has_key = has_key || is_key;
     if (is_key)
-      add(definitions, std::string("id INTEGER PRIMARY KEY") + (is_archive ? "" : " AUTOINCREMENT") + real.rest);
+      add(definitions,
+          std::string("id INTEGER PRIMARY KEY") + (is_archive ? "" : " AUTOINCREMENT") + real.ignored_clauses);
     else
-      add(definitions, repaired != nullptr ? column_definition_sql(*repaired) : real.text);
-    if (const std::string rest = backends::to_lower_ascii(real.rest);
+      add(definitions, repaired != nullptr ? column_definition_sql(*repaired) : real.definition);
+    if (const std::string rest = backends::to_lower_ascii(real.ignored_clauses);
         rest.starts_with(" generated") || rest.starts_with(" as"))
       continue;  // SQLite computes a generated column itself.
     const std::string name = "\"" + real.name + "\"";
     add(columns, name);
-    add(values, repaired != nullptr && found->nulls.count != 0
+    add(values, repaired != nullptr && found->null_rows.count != 0
                     ? "coalesce(" + name + ", " + repaired->default_value + ")"
                     : name);
   }
@@ -101,7 +102,7 @@ void repair_columns(Statements& statements, const backends::TableDrift& drift) {
     throw StorageError(ErrorCode::schema, table.name + " can't be repaired while id is not its primary key; nothing " +
                                               "was changed. `waybill init --print-sql` shows how it should be");
   for (const backends::ColumnDrift& column : drift.columns)
-    if (!column.real) add(definitions, column_definition_sql(column.repaired));
+    if (!column.actual) add(definitions, column_definition_sql(column.repaired));
   for (const std::string& constraint : table.constraints) add(definitions, constraint);
   rebuild_table(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns,
                 values);
@@ -142,25 +143,26 @@ bool outbox_has_autoincrement(Statements& statements) {
   return id == nullptr || id->auto_increment;
 }
 
-backends::DriftCheckRules shape_rules() {
-  return {.script = current_schema(),
+backends::DriftCheckRules drift_check_rules() {
+  return {.migrations_sql = current_schema(),
           .has_backslash_escapes = false,
           .read = read_table_shape,
           .type_holding_both = repaired_type_for,
           .required_collation = repaired_collation_for,
-          .cause =
+          .likely_cause =
               "a Django migration, Alembic's batch mode, GORM's AutoMigrate and drizzle-kit do that when they "
               "rebuild a table that a model maps"};
 }
 
-void mend_table(Statements& statements, const backends::TableDrift& drift) {
-  const std::string& table = drift.real.name;
+void repair_table_drift(Statements& statements, const backends::TableDrift& drift) {
+  const std::string& table = drift.actual.name;
   const auto run = [&](const std::string& script) { statements.driver().execute(script, "repair " + table); };
-  for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + key.wanted.name + "; " + key.wanted.text);
+  for (const backends::KeyDrift& key : drift.keys)
+    run("DROP INDEX " + key.expected.name + "; " + key.expected.definition);
   if (!drift.columns.empty()) repair_columns(statements, drift);
   // The ids of purged events must not be reused either.
-  const std::int64_t given = read_table_shape(statements, table).last_id;
-  if (const std::int64_t last = std::max(drift.real.last_id, drift.reusable_archived_id); last > given)
+  const std::int64_t given = read_table_shape(statements, table).last_assigned_id;
+  if (const std::int64_t last = std::max(drift.actual.last_assigned_id, drift.reusable_archived_id); last > given)
     run("DELETE FROM sqlite_sequence WHERE name = '" + table + "'; INSERT INTO sqlite_sequence VALUES ('" + table +
         "', " + std::to_string(last) + ")");
 }

@@ -19,8 +19,9 @@ void add_inbox_default(Statements& statements);
 /// Returns whether biz_outbox_event still has AUTOINCREMENT, without which SQLite forgets its highest id.
 [[nodiscard]] bool outbox_has_autoincrement(Statements& statements);
 
-[[nodiscard]] backends::DriftCheckRules shape_rules();
-/// Implements InitRun::Steps::mend in a transaction. Rows, extra columns, constraints, indexes and triggers stay.
-void mend_table(Statements& statements, const backends::TableDrift& drift);
+[[nodiscard]] backends::DriftCheckRules drift_check_rules();
+/// Implements InitRun::DialectSteps::mend in a transaction. Rows, extra columns, constraints, indexes and triggers
+/// stay.
+void repair_table_drift(Statements& statements, const backends::TableDrift& drift);
 
 }  // namespace waybill::sqlite

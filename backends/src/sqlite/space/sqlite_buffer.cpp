@@ -37,7 +37,7 @@ void remove_finished(Statements& statements, backends::EventTable table, std::sp
 
 /// Returns the first few ids of the query `text`, whatever their age. `not_needed_condition` leaves out owed events.
 Ids oldest_finished_ids(Statements& statements, std::string_view text, const std::string& not_needed_condition = {}) {
-  return integers(get_unless_still_needed(statements, text, not_needed_condition)
+  return integers(get_with_unneeded_condition(statements, text, not_needed_condition)
                       .add(std::numeric_limits<std::int64_t>::max(), kRowsPerRemoval));
 }
 
@@ -64,18 +64,21 @@ Buffer::Buffer(Statements& statements, const Bounds& bounds, std::optional<std::
       bounds_(bounds),
       unfinished_count_(held),
       file_budget_(statements, bounds.db, bounds.max_bytes) {
-  if (bounds_.order != nullptr) bounds_.order->ensure_index(statements_);
+  if (bounds_.drop_order != nullptr) bounds_.drop_order->ensure_index(statements_);
 }
 
 // Returns the next finished or waiting events to go: the oldest of the lowest class that has any.
-DropCandidates Buffer::first(DropStage stage, std::int64_t most, const std::string& not_needed_condition) {
-  if (bounds_.order != nullptr) return bounds_.order->first(statements_, stage, most, not_needed_condition);
+DropCandidates Buffer::next_to_drop(DropStage stage, std::int64_t most, const std::string& not_needed_condition) {
+  if (bounds_.drop_order != nullptr)
+    return bounds_.drop_order->next_to_drop(statements_, stage, most, not_needed_condition);
   if (stage == DropStage::finished) return {oldest_finished_ids(statements_, texts::finished, not_needed_condition)};
   return {integers(statements_.get(texts::drop_candidates).add(most))};
 }
 
 bool Buffer::has_higher_class_than_any(const DropCandidates& stored, std::span<const NewEvent> events) {
-  const auto is_lower = [&](const NewEvent& event) { return bounds_.order->rank_of(statements_, event) < stored.rank; };
+  const auto is_lower = [&](const NewEvent& event) {
+    return bounds_.drop_order->rank_of(statements_, event) < stored.rank;
+  };
   return std::any_of(events.begin(), events.end(), is_lower);
 }
 
@@ -85,7 +88,7 @@ void Buffer::purge_unneeded_events() {
   const auto table = ids.empty() ? backends::EventTable::main : backends::EventTable::archive;
   if (ids.empty()) {
     const std::string condition = not_needed_condition(statements_);
-    ids = first(DropStage::finished, kRowsPerRemoval, condition).ids;
+    ids = next_to_drop(DropStage::finished, kRowsPerRemoval, condition).ids;
     may_have_subscriber_backlog_ = !condition.empty();
   }
   purge_finished(statements_, table, ids);
@@ -108,7 +111,7 @@ void Buffer::drop(DropStage stage, const DropCandidates& events) {
   bounds_.drops->events += ids.size();
   add_to_counter(statements_, "dropped", std::ssize(ids));
   set_counter_to_now(statements_, backends::kLastDropCounter);
-  if (bounds_.order != nullptr) bounds_.order->count_dropped(statements_, events);
+  if (bounds_.drop_order != nullptr) bounds_.drop_order->count_dropped(statements_, events);
   if (statements_.texts().is_outbox() && backends::has_subscriptions(statements_, {}))
     for (const std::string_view text : {texts::count_lost, texts::drop_queued})
       statements_.get(text).add_list(ids).run();
@@ -117,10 +120,10 @@ void Buffer::drop(DropStage stage, const DropCandidates& events) {
 void Buffer::measure() {
   if (std::exchange(is_file_measured_, true)) return;
   file_budget_.measure();
-  file_budget_.record();
+  file_budget_.save_measurement();
 }
 
-void Buffer::refuse(const char* cause) const {
+void Buffer::throw_full(const char* cause) const {
   if (cause == Drops::kCauseDiskFull)
     throw BufferFull("no room on the disk, and no delivered event is left to remove; nothing was written");
   throw BufferFull("max_bytes=" + std::to_string(bounds_.max_bytes) + " is used up by events not delivered yet" +
@@ -130,17 +133,17 @@ void Buffer::refuse(const char* cause) const {
 
 bool Buffer::fits(std::uint64_t bytes) {
   file_budget_.set_expected_wal_bytes(file_bytes_for(bytes));
-  return file_budget_.left() >= file_bytes_for(bytes);
+  return file_budget_.bytes_left() >= file_bytes_for(bytes);
 }
 
 void Buffer::require_possible(std::uint64_t bytes) {
   const std::int64_t size = file_bytes(statements_).size;
-  if (file_bytes_for(bytes) > std::max(size, file_budget_.max_size_by_limit())) refuse(Drops::kCauseMaxBytes);
-  if (file_bytes_for(bytes) > std::max(size, file_budget_.disk().largest_file())) refuse(Drops::kCauseDiskFull);
+  if (file_bytes_for(bytes) > std::max(size, file_budget_.max_size_by_limit())) throw_full(Drops::kCauseMaxBytes);
+  if (file_bytes_for(bytes) > std::max(size, file_budget_.disk().largest_file())) throw_full(Drops::kCauseDiskFull);
 }
 
-// Once it has to remove events under max_bytes, it frees FileSizeBudget::step() more than it needs, so that not every
-// append has to measure the file. It still succeeds if only that extra can't be freed.
+// Once it has to remove events under max_bytes, it frees FileSizeBudget::extra_bytes_to_free() more than it needs, so
+// that not every append has to measure the file. It still succeeds if only that extra can't be freed.
 bool Buffer::make_room(std::span<const NewEvent> events, std::uint64_t bytes) {
   const std::int64_t needed = file_bytes_for(bytes);
   const auto shortage = [&](std::int64_t step) -> const char* {
@@ -151,9 +154,10 @@ bool Buffer::make_room(std::span<const NewEvent> events, std::uint64_t bytes) {
   const char* cause = shortage(0);
   if (cause == nullptr) return true;
   if (cause == Drops::kCauseMaxBytes) measure();
-  const RemovalOutcome end = remove_events_until_room(events, [&] { return shortage(file_budget_.step()); });
+  const RemovalOutcome end =
+      remove_events_until_room(events, [&] { return shortage(file_budget_.extra_bytes_to_free()); });
   cause = shortage(0);
-  if (cause != nullptr && end != RemovalOutcome::blocked_by_higher_class) refuse(cause);
+  if (cause != nullptr && end != RemovalOutcome::blocked_by_higher_class) throw_full(cause);
   return cause == nullptr;
 }
 
@@ -188,10 +192,10 @@ Buffer::RemovalOutcome Buffer::remove_events_until_room(std::span<const NewEvent
     }
     if (bounds_.on_full != OnFull::drop_oldest) return RemovalOutcome::nothing_left;
     const DropCandidates owed =
-        may_have_subscriber_backlog_ ? first(DropStage::finished, kRowsPerRemoval) : DropCandidates{};
+        may_have_subscriber_backlog_ ? next_to_drop(DropStage::finished, kRowsPerRemoval) : DropCandidates{};
     may_have_subscriber_backlog_ = !owed.ids.empty();
     const DropCandidates waiting =
-        owed.ids.empty() || owed.rank != 0 ? first(DropStage::waiting, kRowsPerRemoval) : owed;
+        owed.ids.empty() || owed.rank != 0 ? next_to_drop(DropStage::waiting, kRowsPerRemoval) : owed;
     const bool takes_owed = !owed.ids.empty() && (waiting.ids.empty() || owed.rank <= waiting.rank);
     const DropCandidates& next = takes_owed ? owed : waiting;
     if (next.ids.empty()) return RemovalOutcome::nothing_left;
@@ -223,7 +227,7 @@ void Buffer::note_inserted(std::span<const AppendResult> results) {
 }
 
 void Buffer::drop_new(const NewEvent& event, std::int64_t id) {
-  drop(DropStage::waiting, {{id}, bounds_.order->rank_of(statements_, event)});
+  drop(DropStage::waiting, {{id}, bounds_.drop_order->rank_of(statements_, event)});
   --inserted_count_;
 }
 
@@ -236,7 +240,8 @@ void Buffer::enforce_max_events() {
   const std::uint64_t places = backends::effective_buffer_capacity(bounds_.max_events, leased, inserted_count_);
   while (*unfinished_count_ > places) {
     const DropCandidates next =
-        drops ? first(DropStage::waiting, static_cast<std::int64_t>(*unfinished_count_ - places)) : DropCandidates{};
+        drops ? next_to_drop(DropStage::waiting, static_cast<std::int64_t>(*unfinished_count_ - places))
+              : DropCandidates{};
     if (next.ids.empty())
       throw BufferFull("it holds max_events=" + std::to_string(bounds_.max_events) +
                        " events that are not delivered yet; nothing was written");
@@ -258,7 +263,7 @@ bool DropRisk::is_drop_likely_soon(Statements& statements, const Bounds& bounds,
   const std::int64_t held = statements.integer(texts::count_unsettled);
   events_until_recount_ = static_cast<std::uint64_t>(held) / 8;
   const auto are_most_unfinished = [&] {
-    Statement& finished = get_unless_still_needed(statements, texts::finished, {});
+    Statement& finished = get_with_unneeded_condition(statements, texts::finished, {});
     return std::ssize(integers(finished.add(std::numeric_limits<std::int64_t>::max(), held))) < held;
   };
   // Claims on most of the file would leave nothing to drop, and new events would be refused.
@@ -285,12 +290,12 @@ std::size_t event_capacity_left(Statements& statements, const Bounds& bounds, st
   FileSizeBudget file(statements, bounds.db, bounds.max_bytes);
   file.set_expected_wal_bytes(needed);
   const auto usual_events = [&] {
-    const auto free = static_cast<std::uint64_t>(std::max<std::int64_t>(0, file.left() - kPageSlack));
+    const auto free = static_cast<std::uint64_t>(std::max<std::int64_t>(0, file.bytes_left() - kPageSlack));
     return 1 + free / (2 * std::max(payload_bytes, kUsualEvent));
   };
   if (held > 0 && usual_events() <= room && !has_purgeable_events(statements)) {
-    if (file.left() < needed) file.measure();
-    room = file.left() < needed ? 0 : std::min(room, usual_events());
+    if (file.bytes_left() < needed) file.measure();
+    room = file.bytes_left() < needed ? 0 : std::min(room, usual_events());
   }
   return static_cast<std::size_t>(std::min<std::uint64_t>(room, SIZE_MAX));
 }

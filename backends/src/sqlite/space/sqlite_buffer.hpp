@@ -20,9 +20,9 @@ struct Bounds {
   std::uint64_t max_events{0};
   std::uint64_t max_bytes{0};
   OnFull on_full{OnFull::reject};
-  const DropOrder* order{nullptr};  ///< Without one, all events are of one class.
-  sqlite3* db{nullptr};             ///< The connection, which any limit needs.
-  backends::Drops* drops{nullptr};  ///< Counts the drops. Whoever ends the transaction logs them.
+  const DropOrder* drop_order{nullptr};  ///< Without one, all events are of one class.
+  sqlite3* db{nullptr};                  ///< The connection, which any limit needs.
+  backends::Drops* drops{nullptr};       ///< Counts the drops. Whoever ends the transaction logs them.
 
   [[nodiscard]] bool any() const noexcept { return max_events != 0 || max_bytes != 0; }
 };
@@ -63,7 +63,8 @@ class Buffer {
   /// Tells why the removal of events has ended.
   enum class RemovalOutcome { has_room, nothing_left, blocked_by_higher_class, interrupted };
 
-  [[nodiscard]] DropCandidates first(DropStage stage, std::int64_t most, const std::string& not_needed_condition = {});
+  [[nodiscard]] DropCandidates next_to_drop(DropStage stage, std::int64_t most,
+                                            const std::string& not_needed_condition = {});
   [[nodiscard]] bool has_higher_class_than_any(const DropCandidates& stored, std::span<const NewEvent> events);
   /// Returns the limit that leaves too little room (Drops::kCauseMaxBytes or Drops::kCauseDiskFull), or nullptr if none
   /// does.
@@ -72,7 +73,7 @@ class Buffer {
                                                         const ShortageCheck& shortage);
   /// Brings `file_budget_` up to date, once in a transaction.
   void measure();
-  [[noreturn]] void refuse(const char* cause) const;
+  [[noreturn]] void throw_full(const char* cause) const;
   void purge_unneeded_events();
   void drop(DropStage stage, const DropCandidates& events);
 

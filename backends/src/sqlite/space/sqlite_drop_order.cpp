@@ -58,8 +58,8 @@ void DropOrder::ensure_index(Statements& statements) const {
   statements.driver().execute(create_index_sql_, "create an index");
 }
 
-DropCandidates DropOrder::first(Statements& statements, DropStage stage, std::int64_t most,
-                                const std::string& not_needed_condition) const {
+DropCandidates DropOrder::next_to_drop(Statements& statements, DropStage stage, std::int64_t most,
+                                       const std::string& not_needed_condition) const {
   const std::string condition = not_needed_condition.empty() ? "" : " AND " + not_needed_condition;
   Statement& list = statements.get(texts::in_drop_order, nullptr,
                                    {{"stage", texts::drop_stage}, {"rank", rank_sql_}, {"unowed", condition}},

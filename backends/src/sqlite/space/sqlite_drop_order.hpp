@@ -29,12 +29,12 @@ class DropOrder {
     return std::unique_ptr<const DropOrder>(new DropOrder(options.drop_order, drops));
   }
 
-  /// Within a write transaction, before first(): creates the index, or replaces that of another order.
+  /// Within a write transaction, before next_to_drop(): creates the index, or replaces that of another order.
   void ensure_index(Statements& statements) const;
   /// Returns up to `most` events of the lowest class that has any. `not_needed_condition` is a further condition, if
   /// not empty.
-  [[nodiscard]] DropCandidates first(Statements& statements, DropStage stage, std::int64_t most,
-                                     const std::string& not_needed_condition = {}) const;
+  [[nodiscard]] DropCandidates next_to_drop(Statements& statements, DropStage stage, std::int64_t most,
+                                            const std::string& not_needed_condition = {}) const;
   [[nodiscard]] std::size_t rank_of(Statements& statements, const NewEvent& event) const;
   void count_dropped(Statements& statements, const DropCandidates& dropped) const;
 

@@ -24,7 +24,7 @@ std::int64_t checkpoint_threshold_bytes(const SqliteOptions& options) {
 }
 
 /// Returns that length, or less if the disk of a bounded store has no room for it.
-std::int64_t longest_wal(const SqliteOptions& options, const std::string& path) {
+std::int64_t wal_limit_bytes(const SqliteOptions& options, const std::string& path) {
   if (options.max_events == 0 && options.max_bytes == 0) return checkpoint_threshold_bytes(options);
   return std::min(checkpoint_threshold_bytes(options), DiskShare(path).longest_wal());
 }
@@ -47,7 +47,7 @@ class FileMaintenance {
     checkpoint(store);
   }
   /// Returns after how long to look again even if nothing is written, because something had to be put off.
-  [[nodiscard]] Duration retry_in() const {
+  [[nodiscard]] Duration time_until_retry() const {
     const Duration checkpoint = checkpoint_retry_delay_ > Duration{0} ? checkpoint_retry_delay_ : Duration::max();
     return is_making_room_postponed_ ? std::min(checkpoint, std::max<Duration>(next_room_attempt_at_ - steady_time(),
                                                                                std::chrono::milliseconds{50}))
@@ -78,7 +78,7 @@ class FileMaintenance {
   /// with a doubling delay is scheduled before each try, and cancelled only if that succeeds.
   void checkpoint(Store& store) {
     Connection& connection = store.connection();
-    const std::int64_t usual = longest_wal(store.options(), connection.real_path());
+    const std::int64_t usual = wal_limit_bytes(store.options(), connection.real_path());
     const std::int64_t end = connection.unmoved_wal_end();
     const bool is_retry = checkpoint_retry_delay_ > Duration{0} && steady_time() >= checkpoint_retry_at_;
     if (end < wal_end_at_last_checkpoint_) wal_end_at_last_checkpoint_ = 0;
@@ -95,7 +95,7 @@ class FileMaintenance {
     // The application's connection starts the WAL over, but does not shorten it.
     const bool is_long = static_cast<std::int64_t>(connection.wal_bytes()) > 2 * usual;
     if (needs_reserve || is_long) {
-      if (!store.reserve().empty_wal()) return;
+      if (!store.reserve().truncate_wal()) return;
       wal_end_at_last_checkpoint_ = 0;
     }
     checkpoint_retry_delay_ = Duration{0};
@@ -162,8 +162,8 @@ class FileMaintenance {
 void check_file(Store& store, Check check) {
   store.guarded("check", [&] {
     if (const std::optional<Damage> damage = find_damage(store.connection().handle(), check))
-      throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
-    if (check == Check::routine) return;
+      throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->description);
+    if (check == Check::own_tables) return;
     clear_suspected_damage(store.connection().real_path());
     write_damage_report(store.connection().real_path(), {});
   });
@@ -172,7 +172,7 @@ void check_file(Store& store, Check check) {
 /// Returns how to check a file that is suspected of damage. A store that quarantines uses the same check as at its
 /// opening.
 Check check_kind_for_suspect_file(const SqliteOptions& options) {
-  return options.quarantine && !options.salvage ? Check::whole : Check::thorough;
+  return options.quarantine && !options.salvage ? Check::all_tables : Check::thorough;
 }
 
 /// Runs the thread that waits for writes to the file, for as long as this object lives.
@@ -200,7 +200,8 @@ class FileWatchThread {
 
   void run() {
     const auto timeout = [&] {
-      return std::min(maintenance_.retry_in(), is_damage_suspected(path_) ? kDamageRecheckDelay : kDamageCheckInterval);
+      return std::min(maintenance_.time_until_retry(),
+                      is_damage_suspected(path_) ? kDamageRecheckDelay : kDamageCheckInterval);
     };
     for (Duration rest{0}; wakeup_.wait_for_write(rest, timeout()); rest = kPauseBetweenRounds) {
       maintenance_.run_logging_errors(options_, [&] { check_damage_if_due(); });
@@ -220,7 +221,7 @@ class FileWatchThread {
     next_damage_check_ = now + kDamageCheckInterval;
     earliest_damage_recheck_ = now + kDamageRecheckDelay;
     const bool has_reason = is_suspected || !known_damage(path_).empty();
-    check_file(store(), has_reason ? check_kind_for_suspect_file(options_) : Check::routine);
+    check_file(store(), has_reason ? check_kind_for_suspect_file(options_) : Check::own_tables);
     earliest_damage_recheck_ = now;
   }
 
@@ -228,10 +229,10 @@ class FileWatchThread {
     const std::int64_t wal = length_of(path_ + "-wal");
     const bool is_large =
         options_.max_bytes != 0 && static_cast<std::uint64_t>(length_of(path_) + wal) > options_.max_bytes / 2;
-    const bool is_disk_low = longest_wal(options_, path_) < checkpoint_threshold_bytes(options_);
+    const bool is_disk_low = wal_limit_bytes(options_, path_) < checkpoint_threshold_bytes(options_);
     if (wal <= checkpoint_threshold_bytes(options_) && !is_large && !is_disk_low) return maintenance_.cancel_retries();
     Store& open = store();
-    open.follow_rules();
+    open.reload_rules();
     open.guarded("checkpoint", [&] {
       // Events that were already over the limit at the start are not dropped until the file grows further, so that they
       // get a chance to be delivered.
@@ -263,7 +264,7 @@ void tend_shared_file(Store& store) noexcept {
   maintenance.run_logging_errors(store.options(), [&] {
     if (is_damage_suspected(real_path_of(store.options().path)))
       check_file(store, check_kind_for_suspect_file(store.options()));
-    store.follow_rules();
+    store.reload_rules();
     store.guarded("checkpoint", [&] { maintenance.maintain(store, true); });
   });
 }

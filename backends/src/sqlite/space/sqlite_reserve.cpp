@@ -40,17 +40,19 @@ constexpr std::uint64_t kTransactionsPerReserveCheck = 256;  // Counted in trans
 
 /// The defaults describe a disk that does not report its size, which is assumed to have room.
 struct DiskSpace {
-  std::int64_t size{std::int64_t{1} << 60};
-  std::int64_t free{size};
+  std::int64_t total_bytes{std::int64_t{1} << 60};
+  std::int64_t free_bytes{total_bytes};
   std::int64_t root_only_free_bytes{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
-  [[nodiscard]] std::int64_t working_space_bytes() const noexcept { return std::min(kWorkingSpaceBytes, size / 5); }
+  [[nodiscard]] std::int64_t working_space_bytes() const noexcept {
+    return std::min(kWorkingSpaceBytes, total_bytes / 5);
+  }
 };
 
 DiskSpace disk_space_of(const std::string& path) {
   struct statvfs info {};
   if (::statvfs(path.c_str(), &info) != 0 || info.f_blocks == 0) return {};
   const auto bytes = [&](std::uint64_t blocks) {
-    return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.size));
+    return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.total_bytes));
   };
   return {bytes(info.f_blocks), bytes(info.f_bavail), bytes(info.f_bfree) - bytes(info.f_bavail)};
 }
@@ -66,7 +68,7 @@ bool resize_reserve(const std::string& store, std::int64_t bytes) {
     [[maybe_unused]] const int undone = done ? 0 : ::ftruncate(file, held);
     ::close(file);
   }
-  return done || disk_space_of(store).free >= bytes - held;
+  return done || disk_space_of(store).free_bytes >= bytes - held;
 }
 
 /// Grows as close to `bytes` as possible, since a file system needs some of its free space for itself.
@@ -91,11 +93,11 @@ std::int64_t max_reserve_bytes(const SqliteOptions& options) {
 }  // namespace
 
 std::int64_t free_bytes_including_reserve(const std::string& store) {
-  return disk_space_of(store).free + length_of(store + kReserveSuffix);
+  return disk_space_of(store).free_bytes + length_of(store + kReserveSuffix);
 }
 
 void release_reserve(const std::string& store, std::int64_t wanted) {
-  const std::int64_t missing = wanted - disk_space_of(store).free;
+  const std::int64_t missing = wanted - disk_space_of(store).free_bytes;
   if (missing > 0)
     resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
 }
@@ -113,7 +115,7 @@ DiskShare::DiskShare(std::string store)
   const std::string reserve = store_path_ + kReserveSuffix;
   const std::int64_t reserved = allocated_bytes_of(reserve);
   const DiskSpace disk = disk_space_of(store_path_);
-  free_bytes_ = disk.free;
+  free_bytes_ = disk.free_bytes;
   total_bytes_ = file_bytes_ + wal_bytes_ + free_bytes_ + std::max(reserved, allocated_bytes_of(reserve));
   working_space_bytes_ = disk.working_space_bytes();
 }
@@ -132,7 +134,7 @@ void DiskShare::release_for_wal(std::int64_t size) {
   const std::int64_t wanted = file_growth_bytes + std::min(spare / 3, spare - working_space_bytes_) - wal_bytes_;
   if (wanted <= free_bytes_) return;
   release_reserve(store_path_, wanted);
-  free_bytes_ = disk_space_of(store_path_).free;
+  free_bytes_ = disk_space_of(store_path_).free_bytes;
 }
 
 DiskReserve::DiskReserve(Connection& connection, const SqliteOptions& options)
@@ -142,28 +144,28 @@ DiskReserve::DiskReserve(Connection& connection, const SqliteOptions& options)
       path_(connection.real_path()),
       max_reserve_bytes_(max_reserve_bytes(options)) {}
 
-std::int64_t DiskReserve::held() const { return length_of(path_ + kReserveSuffix); }
+std::int64_t DiskReserve::reserved_bytes() const { return length_of(path_ + kReserveSuffix); }
 
 bool DiskReserve::is_low() {
-  return is_disk_low_ = max_reserve_bytes_ != 0 && disk_space_of(path_).free < 4 * max_reserve_bytes_;
+  return is_disk_low_ = max_reserve_bytes_ != 0 && disk_space_of(path_).free_bytes < 4 * max_reserve_bytes_;
 }
 
 DiskReserve::SpaceUsage DiskReserve::measure() {
   const DiskSpace disk = disk_space_of(path_);
   SpaceUsage sizes;
-  sizes.page = statements_.integer("PRAGMA page_size");
-  sizes.file = statements_.integer("PRAGMA page_count") * sizes.page;
-  sizes.file_growth_bytes = std::max<std::int64_t>(0, sizes.file - length_of(path_));
-  sizes.wal = length_of(path_ + "-wal");
-  sizes.usable_bytes = disk.free + held();
+  sizes.page_bytes = statements_.integer("PRAGMA page_size");
+  sizes.file_bytes = statements_.integer("PRAGMA page_count") * sizes.page_bytes;
+  sizes.file_growth_bytes = std::max<std::int64_t>(0, sizes.file_bytes - length_of(path_));
+  sizes.wal_bytes = length_of(path_ + "-wal");
+  sizes.usable_bytes = disk.free_bytes + reserved_bytes();
   sizes.working_space_bytes = disk.working_space_bytes();
   sizes.delivery_space_bytes = sizes.working_space_bytes;
   // A bounded store must be able to reach its bound; its delivered events are meant to make room.
   if (options_.max_bytes != 0 || (options_.max_events != 0 && !options_.table)) return sizes;
-  const std::int64_t rows = std::min(statements_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
-  const std::int64_t unused = statements_.integer("PRAGMA freelist_count") * sizes.page;
+  const std::int64_t rows = std::min(statements_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file_bytes);
+  const std::int64_t unused = statements_.integer("PRAGMA freelist_count") * sizes.page_bytes;
   sizes.delivery_space_bytes +=
-      std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, max_reserve_bytes_);  // 1/8 is for page splits.
+      std::clamp<std::int64_t>(rows + sizes.file_bytes / 8 - unused, 0, max_reserve_bytes_);  // 1/8 is for page splits.
   return sizes;
 }
 
@@ -182,7 +184,8 @@ std::string DiskReserve::reason_to_keep(std::string_view reason, std::string_vie
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
   // A reason no longer than the owner's name, which it replaces, does not lengthen the row.
-  std::size_t end = sizes_at_begin_.room() < sizes_at_begin_.working_space_bytes ? owner.size() : kBrief;
+  std::size_t end =
+      sizes_at_begin_.usable_after_checkpoint() < sizes_at_begin_.working_space_bytes ? owner.size() : kBrief;
   if (kept.size() <= end || !may_lack_room_to_deliver()) return kept;
   while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // Do not cut within a character.
   return kept.substr(0, end);
@@ -195,7 +198,7 @@ void DiskReserve::check_space_before_commit(Purpose purpose) {
   // and only room for the commit's last few pages is left free.
   if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
     throw_error(code, "sqlite", sqlite3_errstr(code));
-  reclaim_space(4 * std::max(sizes_at_begin_.page, 4 * kKiB));  // A disk allocates whole blocks.
+  reclaim_space(4 * std::max(sizes_at_begin_.page_bytes, 4 * kKiB));  // A disk allocates whole blocks.
 }
 
 void DiskReserve::restore_before_rollback() {
@@ -205,7 +208,7 @@ void DiskReserve::restore_before_rollback() {
 }
 
 void DiskReserve::release_space(std::int64_t except) {
-  size_before_release_ = held();
+  size_before_release_ = reserved_bytes();
   resize_reserve(path_, except);
 }
 
@@ -214,9 +217,9 @@ void DiskReserve::release_space(std::int64_t except) {
 void DiskReserve::reclaim_space(std::int64_t except) {
   // The only way to learn how much a disk has left is to allocate it.
   const DiskSpace disk = disk_space_of(path_);
-  const std::int64_t before = held();
-  grow_reserve(path_, std::min(before + disk.free + disk.root_only_free_bytes, size_before_release_ + except));
-  resize_reserve(path_, std::max(before, held() - except));
+  const std::int64_t before = reserved_bytes();
+  grow_reserve(path_, std::min(before + disk.free_bytes + disk.root_only_free_bytes, size_before_release_ + except));
+  resize_reserve(path_, std::max(before, reserved_bytes() - except));
 }
 
 // Throws `full` if the transaction has grown the database, and the reserve can't hold the file growth plus a margin.
@@ -225,12 +228,13 @@ void DiskReserve::reclaim_space(std::int64_t except) {
 void DiskReserve::require_room(Purpose purpose) {
   const SpaceUsage sizes = measure();
   // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
-  if (sizes.file <= sizes_at_begin_.file || (purpose != Purpose::append && !sizes_at_begin_.wal_fits())) return;
+  if (sizes.file_bytes <= sizes_at_begin_.file_bytes || (purpose != Purpose::append && !sizes_at_begin_.wal_fits()))
+    return;
   std::int64_t needed = sizes.file_growth_bytes;
   if (purpose == Purpose::append) needed += sizes.delivery_space_bytes;
   if (purpose == Purpose::change) needed += sizes.working_space_bytes / 2;
   if (purpose == Purpose::settle) needed += sizes.working_space_bytes / 3;
-  if (held() >= needed || resize_reserve(path_, needed)) return;
+  if (reserved_bytes() >= needed || resize_reserve(path_, needed)) return;
   throw StorageError(ErrorCode::full,
                      "no room on the disk: what is left is kept for delivery and purge; nothing was written");
 }
@@ -243,8 +247,8 @@ void DiskReserve::maintain() noexcept {
   if (outgrown) wal_pages_reserved_for_ = 2 * connection_.wal_pages();
   try {
     // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
-    if (is_low() && length_of(path_ + "-wal") > std::max(kMinWalBytesToCheckpoint, disk_space_of(path_).free))
-      try_empty_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
+    if (is_low() && length_of(path_ + "-wal") > std::max(kMinWalBytesToCheckpoint, disk_space_of(path_).free_bytes))
+      try_truncate_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
     refill();
   } catch (const std::exception&) {
     maintain_call_count_ = 0;  // The commit stands, and the next write meets the error.
@@ -258,18 +262,18 @@ void DiskReserve::refill() {
   SpaceUsage sizes = measure();
   if (::geteuid() == 0)
     sizes.usable_bytes += disk_space_of(path_).root_only_free_bytes;  // The other writers may be root as well.
-  const std::int64_t share =
-      is_disk_low_ ? sizes.room() / 2 + kMinWalBytesToCheckpoint : kMinReserveBytes + sizes.file / 2 + 2 * sizes.wal;
+  const std::int64_t share = is_disk_low_ ? sizes.usable_after_checkpoint() / 2 + kMinWalBytesToCheckpoint
+                                          : kMinReserveBytes + sizes.file_bytes / 2 + 2 * sizes.wal_bytes;
   const std::int64_t wanted =
       (is_disk_low_ && sizes.wal_fits() ? sizes.file_growth_bytes : 0) +
       std::min(max_reserve_bytes_ - max_reserve_bytes_ / 32, std::max(share, sizes.delivery_space_bytes));
-  const std::int64_t now = held();
+  const std::int64_t now = reserved_bytes();
   const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
   if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable_bytes));
   if (now > wanted + wanted / 16) resize_reserve(path_, ample);
 }
 
-bool DiskReserve::try_empty_wal(Duration wait_for_lock) {
+bool DiskReserve::try_truncate_wal(Duration wait_for_lock) {
   bool emptied = false;
   connection_.empty_wal(
       wait_for_lock, [&] { release_space(0); },
@@ -281,10 +285,10 @@ bool DiskReserve::try_empty_wal(Duration wait_for_lock) {
   return emptied;
 }
 
-bool DiskReserve::empty_wal() {
+bool DiskReserve::truncate_wal() {
   constexpr int kTries = 8;  // A short read is over by then.
   try {
-    for (int tried = 1; !try_empty_wal(options_.busy_timeout / kTries); ++tried) {
+    for (int tried = 1; !try_truncate_wal(options_.busy_timeout / kTries); ++tried) {
       if (tried == kTries) return false;
       std::this_thread::sleep_for(std::chrono::milliseconds{tried});
     }

@@ -70,44 +70,45 @@ class DiskReserve {
   void maintain() noexcept;
   /// Checkpoints and truncates the WAL, using the reserve. Returns false if readers or writers prevent that. Throws
   /// `full`, with the missing amount, if the reserve is not enough.
-  bool empty_wal();
+  bool truncate_wal();
 
   /// Returns whether, at begin(), there may have been too little space to deliver all pending events.
   [[nodiscard]] bool may_lack_room_to_deliver() const noexcept {
-    return is_disk_low_ && sizes_at_begin_.room() < sizes_at_begin_.delivery_space_bytes;
+    return is_disk_low_ && sizes_at_begin_.usable_after_checkpoint() < sizes_at_begin_.delivery_space_bytes;
   }
   /// Truncates a reason to the space there was at begin(). In its row, the reason takes the place of `owner`.
   [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
   /// Announces that the transaction will lengthen so many rows, each of which may split its page.
   void expect_rows(std::size_t rows) noexcept {
-    sizes_at_begin_.delivery_space_bytes += static_cast<std::int64_t>(rows) * sizes_at_begin_.page;
+    sizes_at_begin_.delivery_space_bytes += static_cast<std::int64_t>(rows) * sizes_at_begin_.page_bytes;
   }
   /// Returns how many pages the transaction may spend on work that can wait.
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
-    return is_disk_low_ ? sizes_at_begin_.room() / sizes_at_begin_.page / 8 : std::numeric_limits<std::int64_t>::max();
+    return is_disk_low_ ? sizes_at_begin_.usable_after_checkpoint() / sizes_at_begin_.page_bytes / 8
+                        : std::numeric_limits<std::int64_t>::max();
   }
   /// Returns the present size of the reserve.
-  [[nodiscard]] std::int64_t held() const;
+  [[nodiscard]] std::int64_t reserved_bytes() const;
 
  private:
   struct SpaceUsage {
-    std::int64_t page{0};               ///< The page size.
-    std::int64_t file{0};               ///< The file's size after a checkpoint.
+    std::int64_t page_bytes{0};         ///< The page size.
+    std::int64_t file_bytes{0};         ///< The file's size after a checkpoint.
     std::int64_t file_growth_bytes{0};  ///< The part of that size that the disk has yet to provide.
-    std::int64_t wal{0};
+    std::int64_t wal_bytes{0};
     std::int64_t usable_bytes{0};          ///< The free space plus the reserve.
     std::int64_t working_space_bytes{0};   ///< Enough for a few small transactions.
     std::int64_t delivery_space_bytes{0};  ///< That, plus the growth of the rows when all are delivered.
     /// Returns whether the disk has the space to checkpoint the WAL into the file.
     [[nodiscard]] bool wal_fits() const noexcept { return file_growth_bytes <= usable_bytes; }
     /// Returns the usable space after such a checkpoint has emptied the WAL, or that of now if it does not fit.
-    [[nodiscard]] std::int64_t room() const noexcept {
-      return wal_fits() ? usable_bytes + wal - file_growth_bytes : usable_bytes;
+    [[nodiscard]] std::int64_t usable_after_checkpoint() const noexcept {
+      return wal_fits() ? usable_bytes + wal_bytes - file_growth_bytes : usable_bytes;
     }
   };
   [[nodiscard]] SpaceUsage measure();
   void require_room(Purpose purpose);
-  bool try_empty_wal(Duration wait_for_lock);
+  bool try_truncate_wal(Duration wait_for_lock);
   void refill();
   /// release_space() shrinks the reserve to `except` bytes. reclaim_space() grows it again, and leaves `except` bytes
   /// free. Call both under the write lock, or another writer could use up the space in between.

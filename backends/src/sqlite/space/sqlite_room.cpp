@@ -33,7 +33,7 @@ std::optional<std::int64_t> committed_bytes_of(sqlite3* db, const TableNames& ta
   const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
   if (!file) return std::nullopt;
   salvage::BtreeReader reader(*file);
-  const salvage::PageCheckResult found = salvage::inspect(*file, reader, &tables);
+  const salvage::PageCheckResult found = salvage::inspect_pages(*file, reader, &tables);
   if (!found.first_damage_description.empty()) return std::nullopt;
   return found.btree_page_count * file->page_size();
 }
@@ -89,7 +89,7 @@ void FileSizeBudget::measure() {
   application_bytes_ = own_bytes ? std::max<std::int64_t>(0, used - *own_bytes) : recorded;
 }
 
-void FileSizeBudget::record() {
+void FileSizeBudget::save_measurement() {
   set_counter(statements_, kApplicationBytesCounter, application_bytes_);
   if (application_bytes_ > file_share_bytes_ / 2)
     set_counter(statements_, kMeasuredAtSizeCounter, file_bytes(statements_).size);
@@ -99,13 +99,13 @@ std::int64_t FileSizeBudget::max_size_by_limit() const noexcept {
   return std::max(file_share_bytes_, application_bytes_ + file_share_bytes_ / 2);
 }
 
-std::int64_t FileSizeBudget::left() const {
+std::int64_t FileSizeBudget::bytes_left() const {
   return file_bytes(statements_).room(std::min(max_size_by_limit(), max_size_by_disk()));
 }
 
 // Returns how much more than is needed to free after a measurement. It grows with what that measurement had to read, so
 // that an expensive one is seldom repeated. The removal must also fit into the WAL.
-std::int64_t FileSizeBudget::step() const noexcept {
+std::int64_t FileSizeBudget::extra_bytes_to_free() const noexcept {
   return std::min({last_measurement_bytes_read_ / 32, max_bytes_ / 64, disk_budget_.longest_wal() / 4});
 }
 

@@ -26,13 +26,14 @@ struct FileBytes {
 /// The largest sizes that the file may have during one transaction. Thread-confined. Sizes are in bytes.
 class FileSizeBudget {
  public:
-  /// Takes the size of the application's tables from the last record(), if that is recent. `max_bytes` may be 0.
+  /// Takes the size of the application's tables from the last save_measurement(), if that is recent. `max_bytes` may be
+  /// 0.
   FileSizeBudget(Statements& statements, sqlite3* db, std::uint64_t max_bytes);
 
   /// Finds the true size of the application's tables. That reads their pages or Waybill's, whichever are fewer.
   void measure();
   /// Within a write transaction, after measure(): saves the result for later transactions.
-  void record();
+  void save_measurement();
   /// Leaves the disk so much more for the WAL of this transaction.
   void set_expected_wal_bytes(std::int64_t bytes) noexcept { expected_wal_bytes_ = bytes; }
 
@@ -43,12 +44,12 @@ class FileSizeBudget {
     return disk_budget_.largest_file() - expected_wal_bytes_;
   }
   /// Returns how many more bytes the file can take under both `max_bytes` and the disk's limit.
-  [[nodiscard]] std::int64_t left() const;
+  [[nodiscard]] std::int64_t bytes_left() const;
   [[nodiscard]] std::int64_t application_table_bytes() const noexcept { return application_bytes_; }
   [[nodiscard]] const DiskShare& disk() const noexcept { return disk_budget_; }
   /// Returns how much more than is needed should be freed after measure(). The next removal needs a new measurement,
   /// and this keeps their cost in proportion to what is written.
-  [[nodiscard]] std::int64_t step() const noexcept;
+  [[nodiscard]] std::int64_t extra_bytes_to_free() const noexcept;
 
  private:
   Statements& statements_;

@@ -35,7 +35,7 @@ class SqliteWaitRows final : public backends::StoredWaits {
   }
 
   Statement& bind_resume_position(Statement& query, const backends::WaitIndexPosition& below) override {
-    return query.add(below.end, below.id);
+    return query.add(below.ends_at, below.id);
   }
 
   Store& store_;

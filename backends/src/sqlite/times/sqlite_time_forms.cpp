@@ -46,16 +46,16 @@ struct TimeFormat {
   bool is_usable_sample{true};  ///< The value can serve as a sample of its column's format.
   // The rest applies to texts.
   char date_separator{'-'};
-  char separator{' '};
-  std::size_t decimals{3};
-  bool has_offset{false};
-  Duration offset{};
+  char date_time_separator{' '};
+  std::size_t fraction_digits{3};
+  bool has_utc_offset{false};
+  Duration utc_offset{};
   std::string_view zone_suffix{};  ///< The text after the time of day that names its zone.
 };
 
 struct ParsedTime {
   Timestamp time;
-  TimeFormat form;
+  TimeFormat format;
 };
 
 ParsedTime time_from_epoch_count(std::int64_t count) {
@@ -81,11 +81,11 @@ std::optional<ParsedTime> time_of_real(double value) {
   }
   const auto whole = static_cast<std::int64_t>(value);
   ParsedTime read = time_from_epoch_count(whole);
-  const double unit = read.form.unit == TimeFormat::Unit::seconds  ? 1e6
-                      : read.form.unit == TimeFormat::Unit::millis ? 1e3
-                                                                   : 0;
+  const double unit = read.format.unit == TimeFormat::Unit::seconds  ? 1e6
+                      : read.format.unit == TimeFormat::Unit::millis ? 1e3
+                                                                     : 0;
   read.time += Duration{static_cast<std::int64_t>((value - static_cast<double>(whole)) * unit + 0.5)};
-  read.form.is_floating_point = true;
+  read.format.is_floating_point = true;
   return read;
 }
 
@@ -125,7 +125,7 @@ std::optional<Duration> read_time_of_day(TextCursor& text, TimeFormat& form) {
   const int second = text.skip(":") ? text.number(2, 2).value_or(kMissing) : 0;
   if (hour > 24 || minute > 59 || second > 60) return std::nullopt;
   std::string fraction(text.skip(".") || text.skip(",") ? text.digits() : "");
-  form.decimals = std::min<std::size_t>(fraction.size(), 9);
+  form.fraction_digits = std::min<std::size_t>(fraction.size(), 9);
   fraction.resize(6, '0');
   return std::chrono::seconds{3600 * hour + 60 * minute + second} + Duration{*TextCursor(fraction).number(6, 6)};
 }
@@ -137,27 +137,27 @@ bool read_zone_suffix(TextCursor& text, TimeFormat& form) {
   while (text.skip(" ")) continue;
   const bool utc = text.skip("Z") || text.skip("z") || text.skip("UTC") || text.skip("GMT");
   const std::optional<Duration> offset = text.offset();
-  form.has_offset = utc || offset;
-  form.offset = offset.value_or(Duration{0});
-  return text.done() || (form.has_offset && (text.skip(" ") || text.skip("[")));
+  form.has_utc_offset = utc || offset;
+  form.utc_offset = offset.value_or(Duration{0});
+  return text.at_end() || (form.has_utc_offset && (text.skip(" ") || text.skip("[")));
 }
 
 std::optional<ParsedTime> time_of_text(std::string_view whole, const TimeZone& zone) {
   TextCursor text(whole);
   ParsedTime read;
-  const std::optional<Day> day = read_date(text, read.form);
+  const std::optional<Day> day = read_date(text, read.format);
   if (!day) return std::nullopt;
   read.time = *day;
-  if (text.done()) {
-    read.form.is_usable_sample = false;
+  if (text.at_end()) {
+    read.format.is_usable_sample = false;
   } else {
-    read.form.separator = text.rest().front();
+    read.format.date_time_separator = text.rest().front();
     const bool parted = text.skip(" ") || text.skip("T") || text.skip("t");
-    const std::optional<Duration> of_day = parted ? read_time_of_day(text, read.form) : std::nullopt;
-    if (!of_day || !read_zone_suffix(text, read.form)) return std::nullopt;
+    const std::optional<Duration> of_day = parted ? read_time_of_day(text, read.format) : std::nullopt;
+    if (!of_day || !read_zone_suffix(text, read.format)) return std::nullopt;
     read.time += *of_day;
   }
-  read.time = read.form.has_offset ? read.time - read.form.offset : zone.to_utc(read.time);
+  read.time = read.format.has_utc_offset ? read.time - read.format.utc_offset : zone.to_utc(read.time);
   return read;
 }
 
@@ -167,8 +167,8 @@ std::optional<ParsedTime> time_of_digits(sqlite3_value* value, std::string_view 
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
   if (error != std::errc{}) return std::nullopt;
   TextCursor rest(text.substr(static_cast<std::size_t>(end - text.data())));
-  if (rest.done()) return time_from_epoch_count(count);
-  const bool is_real = rest.skip(".") && !rest.digits().empty() && rest.done();
+  if (rest.at_end()) return time_from_epoch_count(count);
+  const bool is_real = rest.skip(".") && !rest.digits().empty() && rest.at_end();
   return is_real ? time_of_real(sqlite3_value_double(value)) : std::nullopt;
 }
 
@@ -185,11 +185,11 @@ std::optional<ParsedTime> time_of_value(sqlite3_value* value, const TimeZone& zo
 
 /// Edits the result of format_time(), such as `2026-01-02T15:04:05.000000Z`, into the given form.
 std::string time_as_text(Timestamp time, const TimeFormat& form, const TimeZone& zone) {
-  std::string text = format_time(form.has_offset ? time + form.offset : zone.to_local(time));
+  std::string text = format_time(form.has_utc_offset ? time + form.utc_offset : zone.to_local(time));
   text[4] = text[7] = form.date_separator;
-  text[10] = form.separator;
+  text[10] = form.date_time_separator;
   text.pop_back();
-  text.resize(form.decimals == 0 ? 19 : 20 + form.decimals, '0');
+  text.resize(form.fraction_digits == 0 ? 19 : 20 + form.fraction_digits, '0');
   return text.append(form.zone_suffix);
 }
 
@@ -205,7 +205,7 @@ void set_numeric_time_result(sqlite3_context* call, Timestamp time, const TimeFo
   if (form.unit == Unit::nanos && micros < INT64_MAX / 1000 && micros > 0) count = micros * 1000;
   if (form.unit == Unit::ticks) count = micros * 10 + kDotNetTicksAt1970;
   // The magnitude tells the unit, so a time around 1970, from an unset clock, must be written in seconds.
-  if (form.unit == Unit::seconds || time_from_epoch_count(count).form.unit != form.unit)
+  if (form.unit == Unit::seconds || time_from_epoch_count(count).format.unit != form.unit)
     count = std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
   sqlite3_result_int64(call, count);
 }
@@ -220,7 +220,7 @@ const TimeZone& zone_of_call(sqlite3_context* call, sqlite3_value* argument) {
   CachedZone& kept = *static_cast<CachedZone*>(sqlite3_user_data(call));
   const auto* name = reinterpret_cast<const char*>(sqlite3_value_text(argument));
   if (name == nullptr || *name == '\0') name = "UTC";
-  if (kept.name != name) kept = {name, TimeZone::named(name)};
+  if (kept.name != name) kept = {name, TimeZone::find_or_throw(name)};
   return *kept.zone;
 }
 
@@ -237,8 +237,8 @@ void sql_waybill_time_like(sqlite3_context* call, int count, sqlite3_value** val
   TimeFormat form{.unit = sqlite3_value_int(values[2]) != 0 ? TimeFormat::Unit::micros : TimeFormat::Unit::text};
   for (int sample = 3; sample < count; ++sample) {
     const std::optional<ParsedTime> read = time_of_value(values[sample], zone);
-    if (!read || !read->form.is_usable_sample) continue;
-    form = read->form;
+    if (!read || !read->format.is_usable_sample) continue;
+    form = read->format;
     break;
   }
   if (form.unit != TimeFormat::Unit::text) return set_numeric_time_result(call, time, form);
@@ -270,7 +270,7 @@ void add_time_functions(sqlite3* db) {
 }
 
 backends::Driver with_writers_zone(backends::Driver driver, std::string_view zone) {
-  driver.event_tables_zone = driver.writers_zone = TimeZone::named(zone);
+  driver.event_tables_zone = driver.writers_zone = TimeZone::find_or_throw(zone);
   return driver;
 }
 

@@ -48,25 +48,25 @@ Event read_times(const Statement& row) {
   return event;
 }
 
-class SqliteStoreTimes final : public backends::StoreTimes {
+class SqliteStoreTimeFormat final : public backends::StoreTimeFormat {
  public:
-  explicit SqliteStoreTimes(Store& store) : store_(store), counts_only_(store.table().traits().archive) {}
+  explicit SqliteStoreTimeFormat(Store& store) : store_(store), has_only_epoch_times_(store.table().traits().archive) {}
 
-  std::string place() const override { return store_.options().path + " " + (model() ? model()->table : ""); }
-  bool has_only_epoch_times() const override { return counts_only_; }
+  std::string table_identity() const override { return store_.options().path + " " + (model() ? model()->table : ""); }
+  bool has_only_epoch_times() const override { return has_only_epoch_times_; }
 
   bool is_zone_configured() const override {
     return !has_only_epoch_times() && backends::is_zone_configured(store_.rows().driver(), *model());
   }
 
-  Offsets offsets() override {
+  UtcOffsets offsets() override {
     const auto zone = has_only_epoch_times() ? nullptr : configured_zone(store_.rows().driver(), *model());
     return {zone ? zone->offset_at(store_.now()) : Duration{0}, std::nullopt, zone != nullptr};
   }
 
   // A subscription also identifies an event by its create_time, so the row must agree with the event that it marks.
-  void put_in_units(std::span<Event> events) override {
-    if (model()) return;  // ColumnTimes has read them.
+  void correct_time_units(std::span<Event> events) override {
+    if (model()) return;  // TimeColumnSql has read them.
     const Timestamp now = store_.now();
     for (Event& event : events)
       if (sqlite::put_in_units(event, now) && !event.archived &&
@@ -99,7 +99,7 @@ class SqliteStoreTimes final : public backends::StoreTimes {
   [[nodiscard]] const std::optional<TableModel>& model() const { return store_.options().table; }
 
   Store& store_;
-  bool counts_only_;  ///< All times are microseconds, as in Waybill's tables, which alone have an archive.
+  bool has_only_epoch_times_;  ///< All times are microseconds, as in Waybill's tables, which alone have an archive.
 };
 
 }  // namespace
@@ -153,8 +153,8 @@ bool put_due_times_in_units(Statements& statements, Timestamp now) {
   return events.empty();
 }
 
-std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode /*mode*/) {
-  return std::make_unique<SqliteStoreTimes>(store);
+std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode /*mode*/) {
+  return std::make_unique<SqliteStoreTimeFormat>(store);
 }
 
 }  // namespace waybill::sqlite

@@ -42,14 +42,14 @@ class BackgroundMaintenance {
   void end() noexcept;
 
  private:
-  [[nodiscard]] bool is_asked_for() const;
+  [[nodiscard]] bool is_explicitly_configured() const;
   [[nodiscard]] Retention retention_under(const StoreRules& rules) const;
-  void follow_rules();
+  void reload_rules();
   /// Sleeps between two steps, and lets others use the connection meanwhile. Returns false once stop() was called.
-  [[nodiscard]] bool rest(Duration time);
-  void pass() noexcept;
+  [[nodiscard]] bool pause_between_steps(Duration time);
+  void run_pass() noexcept;
   /// Logs a pass's error, unless it is empty or the same as that of the last pass.
-  void complain(const std::string& complaint);
+  void log_error_if_new(const std::string& complaint);
 
   const Store store_;
   const LogSink log_;

@@ -26,12 +26,12 @@ class StepDetector {
   void accept() noexcept { accepted_reading_ = last_reading_; }
 
  private:
-  struct Pair {
+  struct WallAndSteadyTime {
     Timestamp now;
     Duration steady;
   };
-  std::optional<Pair> last_reading_;
-  std::optional<Pair> accepted_reading_;
+  std::optional<WallAndSteadyTime> last_reading_;
+  std::optional<WallAndSteadyTime> accepted_reading_;
 };
 
 /// The period for which a lease holds. It is stored together with a fencing token, which shuts out a former holder.

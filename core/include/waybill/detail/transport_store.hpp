@@ -12,7 +12,7 @@ namespace waybill::detail {
 
 struct StoreIdentity {
   std::string origin{};
-  bool is_refilled{false};  ///< The store is ephemeral: each start refills it from a log, under the same origin.
+  bool is_ephemeral{false};  ///< The store is ephemeral: each start refills it from a log, under the same origin.
 };
 
 /// Serves as OpenContext::open_store in a RelayService, which may have thousands of transports. The repositories that

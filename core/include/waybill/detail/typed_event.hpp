@@ -42,20 +42,20 @@ template <class Result, class First, class... Others>
 std::remove_cvref_t<First> first_parameter(const std::function<Result(First, Others...)>&);
 
 template <class T, class Function>
-struct Payload {
+struct PayloadDeduction {
   using Type = T;
 };
 template <class Function>
-struct Payload<void, Function> {};
+struct PayloadDeduction<void, Function> {};
 template <class Function>
 requires requires(Function function) { detail::first_parameter(std::function{function}); }
-struct Payload<void, Function> {
+struct PayloadDeduction<void, Function> {
   using Type = decltype(detail::first_parameter(std::function{std::declval<Function>()}));
 };
 
 /// Is T, or if that is void, the struct that the handler takes. A handler that takes `auto` does not tell.
 template <class T, class Function>
-using PayloadOf = typename Payload<T, Function>::Type;
+using PayloadOf = typename PayloadDeduction<T, Function>::Type;
 
 template <class Function, class... Arguments>
 concept HasResult = !std::is_void_v<std::invoke_result_t<Function&, Arguments...>>;

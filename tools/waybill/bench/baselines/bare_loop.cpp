@@ -33,7 +33,7 @@ std::string insert_sql_for(std::span<const NewEvent> events) {
 
 /// Reads the columns of the next kRowsPerStep rows after the id `last`, and advances `last` to the final one. The id
 /// must be the first column. Returns a WHERE clause that selects the same rows.
-std::string read_next_rows(const DatabaseServer::Session& sql, const std::string& columns, std::string& last) {
+std::string read_next_rows(const DatabaseServer::SqlRunner& sql, const std::string& columns, std::string& last) {
   const std::string behind = " WHERE id > " + last;
   const auto rows = sql("SELECT " + columns + " FROM biz_outbox_event" + behind + " ORDER BY id LIMIT " +
                         std::to_string(kRowsPerStep));
@@ -49,8 +49,8 @@ std::string read_next_rows(const DatabaseServer::Session& sql, const std::string
 double run_plain_sql_baseline(const DatabaseServer& server, const DatabaseServer::File& file, EventGenerator& samples,
                               std::uint64_t events) {
   const std::uint64_t steps = events / kRowsPerStep;
-  const DatabaseServer::Session writer = server.connect(file);
-  const DatabaseServer::Session deleter = server.connect(file);
+  const DatabaseServer::SqlRunner writer = server.connect(file);
+  const DatabaseServer::SqlRunner deleter = server.connect(file);
   std::string marked = writer("SELECT MAX(id) FROM biz_outbox_event").front().front();
   const auto begun = std::chrono::steady_clock::now();
   std::future<void> deleting = std::async(std::launch::async, [&] {
@@ -61,7 +61,7 @@ double run_plain_sql_baseline(const DatabaseServer& server, const DatabaseServer
   for (std::uint64_t step = 0; step < steps; ++step) {
     check_interrupt();
     for (std::uint64_t done = 0; done < kRowsPerStep; done += kClaimBatchSize)
-      writer(insert_sql_for(samples.many(kClaimBatchSize)));
+      writer(insert_sql_for(samples.next_events(kClaimBatchSize)));
     writer(
         "UPDATE biz_outbox_event SET publish_status = 2, published_time = CURRENT_TIMESTAMP(6), update_time = "
         "CURRENT_TIMESTAMP(6), version = version + 1" +

@@ -49,7 +49,7 @@ class MysqlServer final : public DatabaseServer {
 
   /// Waits for InnoDB to flush after a bulk load: until the dirty pages fall by fewer than 100 in two seconds, but for
   /// about a minute at most.
-  void rest(const File& file) const override {
+  void wait_until_idle(const File& file) const override {
     MysqlClient client(url_of(file));
     const auto dirty_pages = [&] {
       const auto rows = client.query("SHOW GLOBAL STATUS LIKE 'Innodb_buffer_pool_pages_dirty'");
@@ -66,7 +66,7 @@ class MysqlServer final : public DatabaseServer {
 
   /// Returns the server's CPU time so far, or nullopt unless it runs on this host and its pid file leads to its
   /// process.
-  [[nodiscard]] std::optional<double> cpu_seconds_after_flush(const File& file) const override {
+  [[nodiscard]] std::optional<double> cpu_seconds_once_idle(const File& file) const override {
     const MysqlClient::Row server = admin_connection().query("SELECT @@hostname, @@pid_file").front();
     std::array<char, 256> host{};
     if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
@@ -75,7 +75,7 @@ class MysqlServer final : public DatabaseServer {
     const std::string command = first_line("/proc/" + std::to_string(pid) + "/cmdline");
     if (command.find("mysqld") == std::string::npos && command.find("mariadbd") == std::string::npos)
       return std::nullopt;
-    rest(file);
+    wait_until_idle(file);
     const double seconds = cpu_seconds(pid);
     return seconds > 0 ? std::optional{seconds} : std::nullopt;
   }
@@ -93,7 +93,7 @@ class MysqlServer final : public DatabaseServer {
     return rows.empty() ? 0 : std::stoull(rows.front().front());
   }
 
-  [[nodiscard]] Session connect(const File& file) const override {
+  [[nodiscard]] SqlRunner connect(const File& file) const override {
     return
         [client = std::make_shared<MysqlClient>(url_of(file))](const std::string& sql) { return client->query(sql); };
   }

@@ -132,7 +132,7 @@ NaiveLoop::NaiveLoop(const std::filesystem::path& file, const NaiveOptions& opti
 void NaiveLoop::run(const Statement& statement) {
   const int code = sqlite3_step(statement.get());
   sqlite3_reset(statement.get());
-  require(database_.get(), code == SQLITE_DONE);
+  require_ok(database_.get(), code == SQLITE_DONE);
 }
 
 void NaiveLoop::insert(const NewEvent& event, std::int64_t now) {
@@ -176,7 +176,7 @@ std::vector<NaiveEvent> NaiveLoop::claim(std::size_t limit) {
   int code = SQLITE_ROW;
   while ((code = sqlite3_step(row)) == SQLITE_ROW) events.push_back(read_row(row));
   sqlite3_reset(row);
-  require(database_.get(), code == SQLITE_DONE);
+  require_ok(database_.get(), code == SQLITE_DONE);
   run(commit_);
   std::sort(events.begin(), events.end(), [](const NaiveEvent& a, const NaiveEvent& b) { return a.id < b.id; });
   return events;
@@ -195,7 +195,7 @@ void NaiveLoop::settle(const std::vector<NaiveEvent>& events) {
   run(commit_);
 }
 
-std::size_t NaiveLoop::relay(std::size_t limit) {
+std::size_t NaiveLoop::relay_batch(std::size_t limit) {
   const std::vector<NaiveEvent> events = claim(limit);
   if (!events.empty()) settle(events);
   return events.size();

@@ -45,7 +45,7 @@ class NaiveLoop final : public OutboxLoop {
   static void create(const std::filesystem::path& file);
 
   void append(std::span<const NewEvent> events) override;
-  std::size_t relay(std::size_t limit) override;
+  std::size_t relay_batch(std::size_t limit) override;
   void finish() override {}
 
   /// Returns the claimed events in id order.

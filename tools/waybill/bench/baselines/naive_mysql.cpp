@@ -56,7 +56,7 @@ void NaiveMysqlLoop::append(std::span<const NewEvent> events) {
   client_.run("COMMIT");
 }
 
-std::size_t NaiveMysqlLoop::relay(std::size_t limit) {
+std::size_t NaiveMysqlLoop::relay_batch(std::size_t limit) {
   client_.run("START TRANSACTION");
   const auto rows = client_.query(kMysqlClaim + std::to_string(limit) + " FOR UPDATE SKIP LOCKED");
   std::string ids;

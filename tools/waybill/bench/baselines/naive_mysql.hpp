@@ -14,7 +14,7 @@ class NaiveMysqlLoop final : public OutboxLoop {
   static void create(const Url& database);
 
   void append(std::span<const NewEvent> events) override;
-  std::size_t relay(std::size_t limit) override;
+  std::size_t relay_batch(std::size_t limit) override;
   void finish() override {}
 
  private:

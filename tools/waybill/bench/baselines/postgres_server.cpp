@@ -42,7 +42,7 @@ class NaivePostgresLoop final : public OutboxLoop {
     client_.run(sql);
   }
 
-  std::size_t relay(std::size_t limit) override {
+  std::size_t relay_batch(std::size_t limit) override {
     const auto rows = client_.query(
         "WITH due AS (SELECT id FROM plain WHERE publish_status = 0 ORDER BY id LIMIT " + std::to_string(limit) +
         " FOR UPDATE SKIP LOCKED) UPDATE plain SET publish_status = 1, locked_by = 'bench', lock_until = now() + "
@@ -121,7 +121,7 @@ class PostgresServer final : public DatabaseServer {
 
   /// Vacuums the table after a bulk load, which autovacuum would otherwise do in the middle of a measurement. The URL
   /// loses its schema, because PostgresClient would then prepend SET LOCAL, and VACUUM can't share a transaction.
-  void rest(const File& file) const override {
+  void wait_until_idle(const File& file) const override {
     Url url = url_;
     std::erase_if(url.query, [](const auto& option) { return option.first == "schema"; });
     PostgresClient(url).run("VACUUM " + database_name_of(file) + ".biz_outbox_event");
@@ -129,7 +129,7 @@ class PostgresServer final : public DatabaseServer {
 
   /// Returns the CPU time of all the server's processes, or nullopt if they are not on this machine. It finds them
   /// through this connection's backend, whose parent (`fields[1]`) is the postmaster.
-  [[nodiscard]] std::optional<double> cpu_seconds_after_flush(const File& file) const override {
+  [[nodiscard]] std::optional<double> cpu_seconds_once_idle(const File& file) const override {
     PostgresClient client(url_);
     const PostgresClient::Row own = client.query("SELECT pg_backend_pid(), inet_client_port()").front();
     // If the server runs elsewhere, its pid may belong to an unrelated process here. The real backend shows this
@@ -139,7 +139,7 @@ class PostgresServer final : public DatabaseServer {
     const std::vector<std::string> fields = proc_stat_fields(own[0]);
     if (!title.starts_with("postgres") || title.find(peer) == std::string::npos || fields.size() < 2)
       return std::nullopt;
-    rest(file);
+    wait_until_idle(file);
     return process_tree_cpu_seconds(fields[1]);
   }
 
@@ -155,7 +155,7 @@ class PostgresServer final : public DatabaseServer {
         client.query("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()").front().front());
   }
 
-  [[nodiscard]] Session connect(const File& file) const override {
+  [[nodiscard]] SqlRunner connect(const File& file) const override {
     return [client = std::make_shared<PostgresClient>(url_of(file))](const std::string& sql) {
       return client->query(sql);
     };

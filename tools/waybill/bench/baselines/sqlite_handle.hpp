@@ -21,7 +21,7 @@ struct FinalizeStatement {
 using Database = std::unique_ptr<sqlite3, CloseDatabase>;
 using Statement = std::unique_ptr<sqlite3_stmt, FinalizeStatement>;
 
-inline void require(sqlite3* database, bool good) {
+inline void require_ok(sqlite3* database, bool good) {
   if (!good) throw std::runtime_error(std::string("SQLite: ") + sqlite3_errmsg(database));
 }
 
@@ -30,12 +30,12 @@ inline void require(sqlite3* database, bool good) {
   const int code =
       sqlite3_open_v2(file.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nullptr);
   Database database(raw);
-  require(raw, code == SQLITE_OK);
+  require_ok(raw, code == SQLITE_OK);
   return database;
 }
 
 inline void execute(sqlite3* database, const std::string& sql) {
-  require(database, sqlite3_exec(database, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK);
+  require_ok(database, sqlite3_exec(database, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK);
 }
 
 [[nodiscard]] inline Statement prepare(sqlite3* database, std::string_view sql) {
@@ -43,7 +43,7 @@ inline void execute(sqlite3* database, const std::string& sql) {
   const int code =
       sqlite3_prepare_v3(database, sql.data(), static_cast<int>(sql.size()), SQLITE_PREPARE_PERSISTENT, &raw, nullptr);
   Statement statement(raw);
-  require(database, code == SQLITE_OK);
+  require_ok(database, code == SQLITE_OK);
   return statement;
 }
 

@@ -24,7 +24,7 @@ double bare_client_rate(const Url& url, std::size_t count) {
   const brokers::Broker& broker = brokers::broker_of(url);
   // The event numbers must differ from those of earlier runs, or NATS would drop the messages.
   EventGenerator samples{static_cast<std::uint64_t>(SystemClock{}.now().time_since_epoch().count())};
-  const std::vector<Event> events = samples.claimed(count);
+  const std::vector<Event> events = samples.next_claimed_events(count);
   const std::vector<brokers::Message> messages = brokers::messages_of(broker, url, events);
   brokers::Settings settings = brokers::settings_of(broker, brokers::Role::producer, url);
   brokers::run_password_command(settings);
@@ -53,7 +53,7 @@ std::filesystem::path store_with_backlog(Context& context, std::size_t count) {
 double rate_without_transport(Context& context, std::size_t count) {
   const std::filesystem::path file = store_with_backlog(context, count);
   const auto start = std::chrono::steady_clock::now();
-  for (WaybillLoop loop(context.store.open(file)); loop.relay(kBrokerBatchSize) > 0;) check_interrupt();
+  for (WaybillLoop loop(context.store.open(file)); loop.relay_batch(kBrokerBatchSize) > 0;) check_interrupt();
   const double rate = static_cast<double>(count) / seconds_since(start);
   context.store.remove(file);
   return rate;
@@ -107,8 +107,8 @@ double measure_in_flight_limit(Context& context, const Url& url, std::size_t win
     ours.push_back(static_cast<double>(count) / run.seconds);
     megabytes = std::max(megabytes, static_cast<double>(run.peak_rss_bytes) / 1e6);
   }
-  Measurement& line = context.add(compare_rates("brokers", "relay to " + title, ours, bounds,
-                                                "the slower of bare client and store", at_least(0.8)));
+  Measurement& line = context.add_measurement(compare_rates("brokers", "relay to " + title, ours, bounds,
+                                                            "the slower of bare client and store", at_least(0.8)));
   line.note = formatted("against the slower of the bare client (%ld/s) and the store alone (%ld/s)",
                         std::lround(median(bare)), std::lround(store_rate));
   line.details = {{"bare_client_rate", median(bare)}, {"store_rate", store_rate}};
@@ -126,7 +126,7 @@ void measure_brokers(Context& context) {
     for (const std::size_t window : std::array<std::size_t, 3>{1, 100, 1000})
       megabytes = std::max(megabytes, measure_in_flight_limit(context, url, window, store_rate));
     const std::string broker{brokers::broker_of(url).name};
-    context.add({"brokers", "its peak memory (RSS) with " + broker, "MB", megabytes, below(100)});
+    context.add_measurement({"brokers", "its peak memory (RSS) with " + broker, "MB", megabytes, below(100)});
   }
 }
 

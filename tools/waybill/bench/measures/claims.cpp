@@ -15,7 +15,7 @@ using std::chrono::steady_clock;
 constexpr std::size_t kFixtureBatchSize = 1000;
 
 struct ClaimTimes {
-  std::vector<double> milliseconds;
+  std::vector<double> latencies_ms;
   std::size_t empty_claims_at_start{0};        ///< The empty claims with `more` set before the first event.
   std::optional<double> ms_until_first_event;  ///< The milliseconds of all claims up to the first event.
   std::size_t events{0};
@@ -28,15 +28,15 @@ void time_waybill_claims(IEventRepository& repository, const ClaimRequest& reque
     check_interrupt();
     const auto start = steady_clock::now();
     const ClaimResult claimed = repository.claim(request);
-    times.milliseconds.push_back(1e3 * seconds_since(start));
+    times.latencies_ms.push_back(1e3 * seconds_since(start));
     times.events += claimed.events.size();
     if (!times.ms_until_first_event) {
       if (claimed.events.empty() && claimed.more) ++times.empty_claims_at_start;
       double sum = 0;
-      for (const double one : times.milliseconds) sum += one;
+      for (const double one : times.latencies_ms) sum += one;
       if (!claimed.events.empty()) times.ms_until_first_event = sum;
     }
-    static_cast<void>(repository.settle(delivered(claimed.events)));
+    static_cast<void>(repository.settle(delivered_settlements(claimed.events)));
     if (claimed.events.empty() && !claimed.more) return;
   }
 }
@@ -46,7 +46,7 @@ void time_baseline_claims(NaiveLoop& loop, std::size_t claims, ClaimTimes& times
     check_interrupt();
     const auto start = steady_clock::now();
     const std::vector<NaiveEvent> claimed = loop.claim(kClaimBatchSize);
-    times.milliseconds.push_back(1e3 * seconds_since(start));
+    times.latencies_ms.push_back(1e3 * seconds_since(start));
     times.events += claimed.size();
     if (!claimed.empty()) loop.settle(claimed);
   }
@@ -57,29 +57,29 @@ BenchStoreFactory without_sync(const BenchStoreFactory& store) {
 }
 
 void report_claim_latency(Context& context, const BenchStoreFactory& store, bool full_sync, std::optional<Goal> goal) {
-  const ComparedStoreFiles& files = *context.history;
+  const ComparedStoreFiles& files = *context.history_stores;
   ClaimTimes ours;
   ClaimTimes naive;
   std::vector<double> ratios;
-  const auto repository = store.open(files.ours);
-  NaiveLoop loop(files.naive, {full_sync, false});
+  const auto repository = store.open(files.waybill_file);
+  NaiveLoop loop(files.baseline_file, {full_sync, false});
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("claims: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
     ClaimTimes ours_round;
     ClaimTimes naive_round;
-    time_waybill_claims(*repository, claim_request(kClaimBatchSize), context.sizes.claims, ours_round);
-    time_baseline_claims(loop, context.sizes.claims, naive_round);
-    ratios.push_back(median(naive_round.milliseconds) / median(ours_round.milliseconds));
-    ours.milliseconds.insert(ours.milliseconds.end(), ours_round.milliseconds.begin(), ours_round.milliseconds.end());
-    naive.milliseconds.insert(naive.milliseconds.end(), naive_round.milliseconds.begin(),
-                              naive_round.milliseconds.end());
+    time_waybill_claims(*repository, claim_request(kClaimBatchSize), context.sizes.claims_per_round, ours_round);
+    time_baseline_claims(loop, context.sizes.claims_per_round, naive_round);
+    ratios.push_back(median(naive_round.latencies_ms) / median(ours_round.latencies_ms));
+    ours.latencies_ms.insert(ours.latencies_ms.end(), ours_round.latencies_ms.begin(), ours_round.latencies_ms.end());
+    naive.latencies_ms.insert(naive.latencies_ms.end(), naive_round.latencies_ms.begin(),
+                              naive_round.latencies_ms.end());
   }
   const char* title = full_sync ? "claim 100 in a crowd, p50" : "the same, synchronous=normal";
-  Measurement& line = context.add({"claim", title, "ms", median(ours.milliseconds), goal});
-  line.other = median(naive.milliseconds);
+  Measurement& line = context.add_measurement({"claim", title, "ms", median(ours.latencies_ms), goal});
+  line.baseline_value = median(naive.latencies_ms);
   line.ratio = median_and_range_of(ratios);
-  line.note = percentiles_note(ours.milliseconds) + "; naive " + percentiles_note(naive.milliseconds);
-  line.details = {{"ours_max_ms", largest(ours.milliseconds)}, {"naive_max_ms", largest(naive.milliseconds)}};
+  line.note = percentiles_note(ours.latencies_ms) + "; naive " + percentiles_note(naive.latencies_ms);
+  line.details = {{"ours_max_ms", largest(ours.latencies_ms)}, {"naive_max_ms", largest(naive.latencies_ms)}};
 }
 
 void flush_batch(IEventRepository& repository, std::vector<NewEvent>& batch) {
@@ -92,15 +92,15 @@ void flush_batch(IEventRepository& repository, std::vector<NewEvent>& batch) {
 /// Gives each blocked aggregate a first event that has failed. Half are dead, and half are retried in an hour.
 void create_blocking_failed_events(Context& context, IEventRepository& repository) {
   std::vector<NewEvent> batch;
-  for (std::size_t i = 0; i < context.sizes.blocked; ++i) {
-    batch.push_back(context.samples.next_event_of_aggregate("blocked-" + std::to_string(i)));
+  for (std::size_t i = 0; i < context.sizes.blocked_aggregates; ++i) {
+    batch.push_back(context.generator.next_event_of_aggregate("blocked-" + std::to_string(i)));
     if (batch.size() == kFixtureBatchSize) flush_batch(repository, batch);
   }
   flush_batch(repository, batch);
   for (;;) {
     const ClaimResult claimed = repository.claim(claim_request(kFixtureBatchSize));
     if (claimed.events.empty()) return;
-    std::vector<Settlement> outcomes = delivered(claimed.events);
+    std::vector<Settlement> outcomes = delivered_settlements(claimed.events);
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
       outcomes[i].command = i % 2 == 0 ? Command::reject : Command::fail;
       outcomes[i].reason = "HTTP 503";
@@ -116,16 +116,16 @@ void fill_with_blocked_aggregates(Context& context, const std::filesystem::path&
   const auto repository = without_sync(context.store).open(file);
   create_blocking_failed_events(context, *repository);
   std::vector<NewEvent> batch;
-  for (std::size_t turn = 0; turn < context.sizes.followers; ++turn) {
+  for (std::size_t turn = 0; turn < context.sizes.events_behind_head; ++turn) {
     context.progress("ordered claim: appending followers, turn " + std::to_string(turn + 1) + " of " +
-                     std::to_string(context.sizes.followers));
-    for (std::size_t i = 0; i < context.sizes.blocked; ++i) {
-      batch.push_back(context.samples.next_event_of_aggregate("blocked-" + std::to_string(i)));
+                     std::to_string(context.sizes.events_behind_head));
+    for (std::size_t i = 0; i < context.sizes.blocked_aggregates; ++i) {
+      batch.push_back(context.generator.next_event_of_aggregate("blocked-" + std::to_string(i)));
       if (batch.size() == kFixtureBatchSize) flush_batch(*repository, batch);
     }
   }
   for (std::size_t i = 0; i < context.sizes.unblocked_events; ++i) {
-    batch.push_back(context.samples.one());
+    batch.push_back(context.generator.next_event());
     if (batch.size() == kFixtureBatchSize) flush_batch(*repository, batch);
   }
   flush_batch(*repository, batch);
@@ -136,10 +136,10 @@ ClaimTimes time_baseline_ordered_claims(Context& context) {
   const std::filesystem::path file = context.workspace.unique_path("ordered-naive");
   NaiveLoop::create(file);
   const WorkloadSizes& sizes = context.sizes;
-  const std::uint64_t followers = sizes.blocked * sizes.followers;
-  fill(file, {RowKind::blocking_dead, 1, sizes.blocked, sizes.blocked});
-  fill(file, {RowKind::followers, 1 + sizes.blocked, followers, sizes.blocked});
-  fill(file, {RowKind::pending, 1 + sizes.blocked + followers, sizes.unblocked_events});
+  const std::uint64_t followers = sizes.blocked_aggregates * sizes.events_behind_head;
+  fill(file, {RowKind::dead_head, 1, sizes.blocked_aggregates, sizes.blocked_aggregates});
+  fill(file, {RowKind::behind_dead_head, 1 + sizes.blocked_aggregates, followers, sizes.blocked_aggregates});
+  fill(file, {RowKind::pending, 1 + sizes.blocked_aggregates + followers, sizes.unblocked_events});
   ClaimTimes times;
   {
     NaiveLoop loop(file, {context.full_sync, true});
@@ -151,11 +151,11 @@ ClaimTimes time_baseline_ordered_claims(Context& context) {
 
 /// The first claim starts without a saved cursor, so it is reported apart, and the median is of the later ones.
 Measurement ordered_claim_measurement(const ClaimTimes& ours, const ClaimTimes& naive) {
-  const std::vector<double> after(ours.milliseconds.begin() + (ours.milliseconds.empty() ? 0 : 1),
-                                  ours.milliseconds.end());
-  const double first = ours.milliseconds.empty() ? 0 : ours.milliseconds.front();
+  const std::vector<double> after(ours.latencies_ms.begin() + (ours.latencies_ms.empty() ? 0 : 1),
+                                  ours.latencies_ms.end());
+  const double first = ours.latencies_ms.empty() ? 0 : ours.latencies_ms.front();
   Measurement line{"ordered", "ordered claim behind blocked ones, p50", "ms", median(after), below(5)};
-  line.other = median(naive.milliseconds);
+  line.baseline_value = median(naive.latencies_ms);
   line.note =
       formatted("first %.1f ms; %zu claims empty with more at the start; first event after %.1f ms; later %s", first,
                 ours.empty_claims_at_start, ours.ms_until_first_event.value_or(-1), percentiles_note(after).c_str());
@@ -163,7 +163,7 @@ Measurement ordered_claim_measurement(const ClaimTimes& ours, const ClaimTimes& 
                   {"max_ms", largest(after)},
                   {"empty_with_more", static_cast<double>(ours.empty_claims_at_start)},
                   {"until_first_event_ms", ours.ms_until_first_event.value_or(-1)},
-                  {"claims", static_cast<double>(ours.milliseconds.size())},
+                  {"claims", static_cast<double>(ours.latencies_ms.size())},
                   {"events", static_cast<double>(ours.events)}};
   return line;
 }
@@ -178,7 +178,8 @@ void measure_claim(Context& context) {
 
 void measure_ordered_claim(Context& context) {
   const WorkloadSizes& sizes = context.sizes;
-  context.workspace.require_free_space(2'000 * (sizes.blocked * (sizes.followers + 1) + sizes.unblocked_events));
+  context.workspace.require_free_space(
+      2'000 * (sizes.blocked_aggregates * (sizes.events_behind_head + 1) + sizes.unblocked_events));
   const std::filesystem::path file = context.new_store("ordered-ours");
   fill_with_blocked_aggregates(context, file);
   sync_file(file);
@@ -189,10 +190,11 @@ void measure_ordered_claim(Context& context) {
     ClaimRequest request = claim_request(kClaimBatchSize);
     request.ordering = Ordering::aggregate;
     context.progress("ordered claim: ours");
-    time_waybill_claims(*repository, request,
-                        2 * (sizes.unblocked_events + sizes.blocked * sizes.followers) / kClaimBatchSize, ours);
+    time_waybill_claims(
+        *repository, request,
+        2 * (sizes.unblocked_events + sizes.blocked_aggregates * sizes.events_behind_head) / kClaimBatchSize, ours);
   }
-  context.add(ordered_claim_measurement(ours, time_baseline_ordered_claims(context)));
+  context.add_measurement(ordered_claim_measurement(ours, time_baseline_ordered_claims(context)));
   measure_restart(context, "ordered", file);
   remove_database(file);
 }

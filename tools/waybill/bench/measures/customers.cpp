@@ -79,7 +79,7 @@ class CustomerFixture {
   void append(std::size_t count) {
     std::vector<NewEvent> events;
     for (; events.size() < count; ++appended_event_count_) {
-      events.push_back(samples_.next_event_of_aggregate(std::to_string(appended_event_count_)));
+      events.push_back(generator_.next_event_of_aggregate(std::to_string(appended_event_count_)));
       events.back().event_headers =
           R"({"tenant":")" + customer_name(customer_index_of_event(appended_event_count_)) + R"("})";
     }
@@ -120,7 +120,7 @@ class CustomerFixture {
   ClosedPort closed_port_;
   std::filesystem::path file_{context_.workspace.unique_path("customers")};
   std::unique_ptr<IEventRepository> store_;
-  EventGenerator samples_;
+  EventGenerator generator_;
   std::size_t appended_event_count_{0};
 };
 
@@ -142,7 +142,8 @@ std::size_t purge_all(IEventRepository& store, Timestamp before) {
 
 /// Each has one value for each round.
 struct CustomerCosts {
-  std::vector<double> statements, cpu_us, purge_us, threads, connections, megabytes;
+  std::vector<double> statements_per_event, cpu_us_per_event, purge_us_per_event, threads, peak_connections,
+      peak_memory_mb;
 };
 
 /// Delivers and purges a backlog of `events` for `count` customers, and adds a round to `costs`. The relay reaches the
@@ -175,18 +176,18 @@ void deliver_backlog(Context& context, std::size_t count, std::size_t events, Cu
     return left + backlog.pending + backlog.in_progress == 0;
   };
   relay->wait_until(is_recorded, kChildTimeout, "all events were recorded");
-  costs.statements.push_back(per_event(static_cast<double>(use->statements)));
-  costs.cpu_us.push_back(per_event(1e6 * cpu_seconds(relay->pid())));
+  costs.statements_per_event.push_back(per_event(static_cast<double>(use->statements)));
+  costs.cpu_us_per_event.push_back(per_event(1e6 * cpu_seconds(relay->pid())));
   costs.threads.push_back(proc_status_value(relay->pid(), "Threads:"));
-  costs.connections.push_back(static_cast<double>(use->peak_connections));
-  costs.megabytes.push_back(proc_status_value(relay->pid(), "VmHWM:") / 1024);
+  costs.peak_connections.push_back(static_cast<double>(use->peak_connections));
+  costs.peak_memory_mb.push_back(proc_status_value(relay->pid(), "VmHWM:") / 1024);
   ::kill(relay->pid(), SIGTERM);
   relay->join(kChildTimeout);
 
   const auto begun = std::chrono::steady_clock::now();
   if (purge_all(customers.store(), customers.store().now()) != events)
     throw std::runtime_error("not all events were purged");
-  costs.purge_us.push_back(per_event(1e6 * seconds_since(begun)));
+  costs.purge_us_per_event.push_back(per_event(1e6 * seconds_since(begun)));
 }
 
 /// Reports the time from writing an event to its arrival, for healthy webhooks. `written` has the monotonic_ns() of
@@ -209,10 +210,10 @@ Measurement report_delays(const CustomerFixture& customers, const std::vector<st
     late += (late.empty() ? "; over 1 s in second " : ", ") + std::to_string(second);
   std::uint64_t expired = 0;
   for (const SubscriptionStats& one : Subscriptions(customers.store()).stats()) expired += one.expired;
-  return {.name = "customers",
+  return {.benchmark_name = "customers",
           .title = "delay of those that are well, beside a fifth in trouble, p99",
           .unit = "ms",
-          .ours = percentile(delays, 0.99),
+          .waybill_value = percentile(delays, 0.99),
           .goal = below(1000),
           .note = percentiles_note(delays) +
                   formatted("; %zu not there at the end; through 2 restarts, %llu expiries and %zu purged events",
@@ -274,18 +275,20 @@ void measure_customer_webhooks(Context& context) {
     deliver_backlog(context, many, 20 * many, of_many);
   }
   const auto add = [&](const char* title, const char* unit, std::vector<double> CustomerCosts::*cost, Goal goal) {
-    context.add({"customers", std::to_string(many) + " customers: " + title, unit, median(of_many.*cost), goal})
+    context
+        .add_measurement(
+            {"customers", std::to_string(many) + " customers: " + title, unit, median(of_many.*cost), goal})
         .set_baseline_cost(median(of_few.*cost), std::to_string(kBaselineCustomerCount) + " customers");
   };
   // A goal of at_least(1 / 1.5) means that many customers may cost at most 1.5 times as much as few.
-  add("statements", "/event", &CustomerCosts::statements, at_least(1 / 1.5));
-  add("the relay's CPU", "us/event", &CustomerCosts::cpu_us, at_least(1 / 1.5));
-  add("purging", "us/event", &CustomerCosts::purge_us, at_least(1 / 1.5));
+  add("statements", "/event", &CustomerCosts::statements_per_event, at_least(1 / 1.5));
+  add("the relay's CPU", "us/event", &CustomerCosts::cpu_us_per_event, at_least(1 / 1.5));
+  add("purging", "us/event", &CustomerCosts::purge_us_per_event, at_least(1 / 1.5));
   add("threads", "", &CustomerCosts::threads, at_least(1));
-  add("database connections", "", &CustomerCosts::connections, at_least(1));
-  add("peak memory", "MB", &CustomerCosts::megabytes, below(150));
+  add("database connections", "", &CustomerCosts::peak_connections, at_least(1));
+  add("peak memory", "MB", &CustomerCosts::peak_memory_mb, below(150));
   context.progress("customers: a fifth of them in trouble");
-  context.add(measure_with_faulty_webhooks(context, many, std::chrono::seconds{quick ? 6 : 90}));
+  context.add_measurement(measure_with_faulty_webhooks(context, many, std::chrono::seconds{quick ? 6 : 90}));
 }
 
 }  // namespace waybill::bench

@@ -35,12 +35,12 @@ const char* status_columns_sql(RowKind kind) {
     case RowKind::finished:
       return "2, 0, NULL, ?3 + x, ?3 + x, NULL, 1";
     case RowKind::pending:
-    case RowKind::followers:
+    case RowKind::behind_dead_head:
       return "0, 0, NULL, NULL, NULL, NULL, 0";
     case RowKind::dead:
-    case RowKind::blocking_dead:
+    case RowKind::dead_head:
       return "3, 5, NULL, ?3 + x, NULL, 'HTTP 503', 5";
-    case RowKind::future:
+    case RowKind::not_yet_due:
       return "CASE x % 2 WHEN 0 THEN 0 ELSE 3 END, x % 2, ?3 + 86400000000 + x, NULL, NULL, NULL, x % 2";
   }
   return "";
@@ -51,7 +51,7 @@ std::string replace_placeholder(std::string text, const std::string& mark, const
 }
 
 std::string insert_sql(RowKind kind) {
-  const bool blocked = kind == RowKind::followers || kind == RowKind::blocking_dead;
+  const bool blocked = kind == RowKind::behind_dead_head || kind == RowKind::dead_head;
   // The multiplicative hash scatters consecutive rows over 100,000 aggregates.
   const char* aggregate =
       blocked ? "printf('blocked-%d', x % ?4)" : "printf('order-%d', x * 2654435761 % 4294967296 % 100000)";
@@ -61,27 +61,28 @@ std::string insert_sql(RowKind kind) {
 
 /// Returns the filler that makes a payload exactly kPayloadBytes long.
 std::string payload_padding() {
-  const std::size_t fixed = EventGenerator(kFirstSampleNumber).one().event_payload.find("\"note\":\"") + 8;
+  const std::size_t fixed = EventGenerator(kFirstSampleNumber).next_event().event_payload.find("\"note\":\"") + 8;
   return std::string(kPayloadBytes - 2 - fixed, 'n');
 }
 
 void insert_rows(sqlite3* database, const FixtureRows& rows) {
   const Statement insert = prepare(database, insert_sql(rows.kind));
   const std::string note = payload_padding();
-  bind(insert.get(), 1, static_cast<std::int64_t>(rows.first));
-  bind(insert.get(), 2, static_cast<std::int64_t>(rows.first + rows.count - 1));
+  bind(insert.get(), 1, static_cast<std::int64_t>(rows.first_row_number));
+  bind(insert.get(), 2, static_cast<std::int64_t>(rows.first_row_number + rows.count - 1));
   bind(insert.get(), 3, now_microseconds() - Duration{rows.age}.count());
-  if (sqlite3_bind_parameter_count(insert.get()) >= 4) bind(insert.get(), 4, static_cast<std::int64_t>(rows.blocked));
+  if (sqlite3_bind_parameter_count(insert.get()) >= 4)
+    bind(insert.get(), 4, static_cast<std::int64_t>(rows.blocked_aggregates));
   bind(insert.get(), 5, std::string_view(note));
   const int code = sqlite3_step(insert.get());
   check_interrupt();
-  require(database, code == SQLITE_DONE);
+  require_ok(database, code == SQLITE_DONE);
 }
 
 void fill_all_history_files(Context& context, const FixtureRows& rows, const std::string& what) {
   context.progress("writing " + std::to_string(rows.count) + " " + what + " rows");
-  fill(context.history->ours, rows);
-  fill(context.history->naive, rows);
+  fill(context.history_stores->waybill_file, rows);
+  fill(context.history_stores->baseline_file, rows);
 }
 
 }  // namespace
@@ -107,25 +108,25 @@ const ComparedStoreFiles& stores_with_history(Context& context, bool has_unfinis
   const WorkloadSizes& sizes = context.sizes;
   constexpr std::uint64_t kBytesPerRow = 1000;  // The size includes index entries, both WALs and a margin.
   std::uint64_t number = 1;
-  if (!context.history) {
+  if (!context.history_stores) {
     context.workspace.require_free_space(2 * kBytesPerRow *
-                                         (sizes.finished + (has_unfinished_rows ? sizes.pending : 0)));
+                                         (sizes.finished_rows + (has_unfinished_rows ? sizes.pending_rows : 0)));
     ComparedStoreFiles files{context.new_store("history-ours"), context.workspace.unique_path("history-naive")};
-    NaiveLoop::create(files.naive);
-    context.history = files;
-    fill_all_history_files(context, {RowKind::finished, number, sizes.finished}, "finished");
+    NaiveLoop::create(files.baseline_file);
+    context.history_stores = files;
+    fill_all_history_files(context, {RowKind::finished, number, sizes.finished_rows}, "finished");
   }
-  number += sizes.finished;
-  if (has_unfinished_rows && !context.history->has_unfinished_rows) {
-    context.workspace.require_free_space(2 * kBytesPerRow * sizes.pending);
-    fill_all_history_files(context, {RowKind::dead, number, sizes.dead}, "dead");
-    number += sizes.dead;
-    fill_all_history_files(context, {RowKind::future, number, sizes.future}, "future");
-    number += sizes.future;
-    fill_all_history_files(context, {RowKind::pending, number, sizes.pending}, "pending");
-    context.history->has_unfinished_rows = true;
+  number += sizes.finished_rows;
+  if (has_unfinished_rows && !context.history_stores->has_unfinished_rows) {
+    context.workspace.require_free_space(2 * kBytesPerRow * sizes.pending_rows);
+    fill_all_history_files(context, {RowKind::dead, number, sizes.dead_rows}, "dead");
+    number += sizes.dead_rows;
+    fill_all_history_files(context, {RowKind::not_yet_due, number, sizes.not_yet_due_rows}, "future");
+    number += sizes.not_yet_due_rows;
+    fill_all_history_files(context, {RowKind::pending, number, sizes.pending_rows}, "pending");
+    context.history_stores->has_unfinished_rows = true;
   }
-  return *context.history;
+  return *context.history_stores;
 }
 
 }  // namespace waybill::bench

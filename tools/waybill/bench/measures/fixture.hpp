@@ -13,16 +13,16 @@ enum class RowKind {
   finished,
   pending,
   dead,
-  future,        ///< Half of them are scheduled, and half wait for a retry.
-  followers,     ///< Pending events of the aggregates `blocked-N`.
-  blocking_dead  ///< One dead event for each aggregate `blocked-N`.
+  not_yet_due,       ///< Half of them are scheduled, and half wait for a retry.
+  behind_dead_head,  ///< Pending events of the aggregates `blocked-N`.
+  dead_head          ///< One dead event for each aggregate `blocked-N`.
 };
 
 struct FixtureRows {
   RowKind kind{RowKind::finished};
-  std::uint64_t first{1};  ///< The number of the first row.
+  std::uint64_t first_row_number{1};  ///< The number of the first row.
   std::uint64_t count{0};
-  std::uint64_t blocked{1};  ///< The number of aggregates, for followers and heads.
+  std::uint64_t blocked_aggregates{1};  ///< The number of aggregates, for followers and heads.
   std::chrono::days age{0};
 };
 

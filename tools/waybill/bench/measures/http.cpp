@@ -112,7 +112,7 @@ std::unique_ptr<ITransport> transport_to(const LoopbackServer& nginx, HttpMode m
 }
 
 /// Delivers in batches of a relay's size, and returns the events per second.
-double deliver(ITransport& transport, std::span<const Event> events) {
+double delivery_rate(ITransport& transport, std::span<const Event> events) {
   const auto start = steady_clock::now();
   for (std::size_t at = 0; at < events.size(); at += kRelayBatchSize)
     for (const Outcome& outcome :
@@ -128,7 +128,7 @@ double drain_store(Context& context, const LoopbackServer* nginx, std::size_t ev
   context.store.create_with_preset(file);
   const auto repository = context.store.open(file);
   for (std::size_t done = 0; done < events; done += kRelayBatchSize)
-    static_cast<void>(repository->append(context.samples.many(kRelayBatchSize)));
+    static_cast<void>(repository->append(context.generator.next_events(kRelayBatchSize)));
   const double rate = nginx != nullptr
                           ? drain_rate_with_store_rules(context.store, file, transport_to(*nginx, HttpMode::binary))
                           : drain_rate_to_null_transport(context, file);
@@ -139,13 +139,13 @@ double drain_store(Context& context, const LoopbackServer* nginx, std::size_t ev
 struct RatesPerRound {
   std::vector<double> plain_libcurl;
   std::vector<double> one_per_request;
-  std::vector<double> batch;
-  std::vector<double> relay;
+  std::vector<double> batch_mode;
+  std::vector<double> through_relay;
   std::vector<double> slower_of_store_and_http;  ///< The slower of the store alone and the transport alone.
 };
 
-Measurement compare(const std::string& title, const std::vector<double>& ours, const std::vector<double>& other,
-                    const std::string& baseline_label, double goal) {
+Measurement compare_http_rates(const std::string& title, const std::vector<double>& ours,
+                               const std::vector<double>& other, const std::string& baseline_label, double goal) {
   return compare_rates("http", title, ours, other, baseline_label, at_least(goal), "against " + baseline_label);
 }
 
@@ -154,13 +154,14 @@ Measurement compare(const std::string& title, const std::vector<double>& ours, c
 void measure_http(Context& context) {
   const std::filesystem::path program = find_nginx();
   if (program.empty()) {
-    context.add({.name = "http", .title = "HTTP", .note = "not measured: nginx is not installed"});
+    context.add_measurement(
+        {.benchmark_name = "http", .title = "HTTP", .note = "not measured: nginx is not installed"});
     return;
   }
   const std::filesystem::path folder = context.workspace.unique_path("nginx");
   const LoopbackServer nginx("nginx", [&](const std::string& port) { exec_nginx(program, folder, port); });
   const std::size_t count = context.options.quick ? 5'000 : 20'000;
-  const std::vector<Event> events = context.samples.claimed(count);
+  const std::vector<Event> events = context.generator.next_claimed_events(count);
   LibcurlBaseline plain_libcurl(nginx.url("/events"), events.front().event_payload);
   const auto one_by_one = transport_to(nginx, HttpMode::binary);
   const auto batches = transport_to(nginx, HttpMode::batch);
@@ -169,17 +170,20 @@ void measure_http(Context& context) {
     context.progress("HTTP: round " + std::to_string(round + 1));
     check_interrupt();
     rates.plain_libcurl.push_back(plain_libcurl.send(count));
-    rates.one_per_request.push_back(deliver(*one_by_one, events));
-    rates.batch.push_back(deliver(*batches, events));
-    rates.relay.push_back(drain_store(context, &nginx, count));
+    rates.one_per_request.push_back(delivery_rate(*one_by_one, events));
+    rates.batch_mode.push_back(delivery_rate(*batches, events));
+    rates.through_relay.push_back(drain_store(context, &nginx, count));
     rates.slower_of_store_and_http.push_back(
         std::min(rates.one_per_request.back(), drain_store(context, nullptr, count)));
   }
-  context.add(compare("HTTP to nginx, an event a request, 16 in flight", rates.one_per_request, rates.plain_libcurl,
-                      "bare libcurl multi, the same request again and again", 0.8));
-  context.add(compare("HTTP to nginx, mode=batch", rates.batch, rates.one_per_request, "an event a request", 8));
-  context.add(compare("a relay with the preset to nginx, an event a request", rates.relay,
-                      rates.slower_of_store_and_http, "the slower of store and transport alone", 0.75));
+  context.add_measurement(compare_http_rates("HTTP to nginx, an event a request, 16 in flight", rates.one_per_request,
+                                             rates.plain_libcurl,
+                                             "bare libcurl multi, the same request again and again", 0.8));
+  context.add_measurement(compare_http_rates("HTTP to nginx, mode=batch", rates.batch_mode, rates.one_per_request,
+                                             "an event a request", 8));
+  context.add_measurement(compare_http_rates("a relay with the preset to nginx, an event a request",
+                                             rates.through_relay, rates.slower_of_store_and_http,
+                                             "the slower of store and transport alone", 0.75));
 }
 
 }  // namespace waybill::bench

@@ -20,7 +20,7 @@ constexpr std::size_t kConnections = 32;
 /// Sends each event in a request of its own, and returns the events per second.
 double rate_of_single_requests(Context& context, const LoopbackServer& server, std::size_t count) {
   std::vector<std::string> requests;
-  for (const Event& event : context.samples.claimed(count)) {
+  for (const Event& event : context.generator.next_claimed_events(count)) {
     const std::string body = to_cloudevent(event);
     requests.push_back(
         "POST /api/v1/events HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/cloudevents+json\r\n"
@@ -43,7 +43,7 @@ double rate_of_batch_requests(Context& context, const LoopbackServer& server, st
     transports.push_back(make_http_transport(options));
     for (std::size_t at = sender; at < count; at += senders) {
       Event& event = events[sender].emplace_back();
-      static_cast<EventContent&>(event) = context.samples.one();
+      static_cast<EventContent&>(event) = context.generator.next_event();
       event.aggregate_id = std::to_string(at);  // Events of one aggregate would wait for each other.
     }
   }
@@ -58,7 +58,7 @@ double rate_of_batch_requests(Context& context, const LoopbackServer& server, st
 }  // namespace
 
 void measure_ingest(Context& context) {
-  const std::size_t count = 10 * context.sizes.group;
+  const std::size_t count = 10 * context.sizes.group_commit_events;
   const std::filesystem::path file = context.new_store("ingest");
   const std::filesystem::path own = context.new_store("ingest-own");
   std::vector<double> single;
@@ -80,10 +80,10 @@ void measure_ingest(Context& context) {
   context.store.remove(file);
   context.store.remove(own);
   const char* const beside = "32 threads, one Appender";
-  context.add(compare_rates("ingest", "waybill serve, an event a request, 32 connections", single, appended, beside,
-                            at_least(0.8), "against 32 threads with one Appender, without HTTP"));
-  context.add(compare_rates("ingest", "waybill serve, 32 relays with mode=batch", batched, appended, beside, {},
-                            "the same, as devices send: up to 100 events a request"));
+  context.add_measurement(compare_rates("ingest", "waybill serve, an event a request, 32 connections", single, appended,
+                                        beside, at_least(0.8), "against 32 threads with one Appender, without HTTP"));
+  context.add_measurement(compare_rates("ingest", "waybill serve, 32 relays with mode=batch", batched, appended, beside,
+                                        {}, "the same, as devices send: up to 100 events a request"));
 }
 
 }  // namespace waybill::bench

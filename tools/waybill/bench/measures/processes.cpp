@@ -36,7 +36,7 @@ ContentionResult run_against_writer(int seconds, const std::function<std::unique
   ChildProcess writer([&] {
     const auto loop = open_writer();
     for (EventGenerator samples(first); !shared->stop; ++shared->written) {
-      const NewEvent event = samples.one();
+      const NewEvent event = samples.next_event();
       loop->append({&event, 1});
     }
   });
@@ -70,7 +70,7 @@ ContentionResult waybill_contention(const Context& context, const std::filesyste
       const auto start = steady_clock::now();
       const ExchangeResult result = repository->exchange(*outcomes, claim_request(100));
       milliseconds = 1e3 * seconds_since(start);
-      *outcomes = delivered(result.claimed.events);
+      *outcomes = delivered_settlements(result.claimed.events);
       if (outcomes->empty()) repository->wait_for_work(std::chrono::milliseconds(100));
       return result.claimed.events.size();
     };
@@ -122,8 +122,9 @@ void measure_contention(Context& context) {
   };
   std::vector<double> ratios;
   for (std::size_t i = 0; i < ours.size(); ++i) ratios.push_back(naive[i].longest_claim_ms / ours[i].longest_claim_ms);
-  Measurement& line = context.add({"contention", "longest claim beside a tight writer", "ms", worst(ours), below(250)});
-  line.other = worst(naive);
+  Measurement& line =
+      context.add_measurement({"contention", "longest claim beside a tight writer", "ms", worst(ours), below(250)});
+  line.baseline_value = worst(naive);
   line.ratio = median_and_range_of(ratios);
   line.note = formatted(
       "events/s claimed beside events/s written: %.0f beside %.0f against %.0f beside %.0f",

@@ -31,7 +31,7 @@ double rate_without_delivery(Context& context, const std::filesystem::path& file
   return static_cast<double>(events) / seconds_since(start);
 }
 
-ProgramRun drain(Context& context, const std::filesystem::path& file, std::uint64_t events) {
+ProgramRun run_drain_command(Context& context, const std::filesystem::path& file, std::uint64_t events) {
   context.progress("relay: waybill relay --drain");
   const std::filesystem::path output = context.workspace.folder() / "relay-out.ndjson";
   const std::filesystem::path errors = context.workspace.folder() / "relay-errors.txt";
@@ -53,7 +53,7 @@ ProgramRun drain(Context& context, const std::filesystem::path& file, std::uint6
 }  // namespace
 
 void measure_relay(Context& context) {
-  const std::uint64_t events = context.sizes.drain;
+  const std::uint64_t events = context.sizes.drain_events;
   context.workspace.require_free_space(events * 3'000);
   const std::filesystem::path file = context.new_store("relay");
   const std::filesystem::path own = context.workspace.unique_path("relay-own");
@@ -64,17 +64,18 @@ void measure_relay(Context& context) {
   const IoCounters unwritten = io_counters();
   const double before = rate_without_delivery(context, own, events / 4);
   const std::uint64_t written = io_counters().wchar - unwritten.wchar;
-  const ProgramRun run = drain(context, file, events);
+  const ProgramRun run = run_drain_command(context, file, events);
   const double after = rate_without_delivery(context, own, events / 4);
   remove_database(file);
   remove_database(own);
 
   const double rate = static_cast<double>(events) / run.seconds;
-  Measurement& line = context.add({"relay", "relay --overlap to a file", "events/s", rate, at_least(0.9)});
+  Measurement& line = context.add_measurement({"relay", "relay --overlap to a file", "events/s", rate, at_least(0.9)});
   // The harmonic mean is the rate over both baseline runs together, since they have the same number of events.
-  line.other = 2 / (1 / before + 1 / after);
+  line.baseline_value = 2 / (1 / before + 1 / after);
   line.baseline_label = "the store's own claim and settle rate, before and after";
-  line.ratio = MedianAndRange{rate / *line.other, rate / std::max(before, after), rate / std::min(before, after)};
+  line.ratio =
+      MedianAndRange{rate / *line.baseline_value, rate / std::max(before, after), rate / std::min(before, after)};
   line.note =
       std::to_string(events) + formatted(" events, against the store's own claim and settle rate; CPU %.1f us/event",
                                          run.cpu_seconds * 1e6 / static_cast<double>(events));
@@ -82,8 +83,9 @@ void measure_relay(Context& context) {
 
   // `written` was counted over a quarter of the events.
   const double bytes = 4 * static_cast<double>(written) / static_cast<double>(events);
-  context.add({"relay", "bytes that claim and settle write", "B/event", bytes, below(1200)});
-  context.add({"relay", "its peak memory (RSS)", "MB", static_cast<double>(run.peak_rss_bytes) / 1e6, below(64)});
+  context.add_measurement({"relay", "bytes that claim and settle write", "B/event", bytes, below(1200)});
+  context.add_measurement(
+      {"relay", "its peak memory (RSS)", "MB", static_cast<double>(run.peak_rss_bytes) / 1e6, below(64)});
 }
 
 }  // namespace waybill::bench

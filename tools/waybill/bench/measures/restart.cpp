@@ -22,7 +22,7 @@ std::vector<double> batch_claim_times_ms(IEventRepository& store, const ClaimReq
     if (claimed.events.empty() && !claimed.more)
       throw std::runtime_error("a claim came back empty although events are waiting");
     if (!claimed.events.empty()) times.push_back(std::exchange(waited, 0));
-    static_cast<void>(store.settle(delivered(claimed.events)));
+    static_cast<void>(store.settle(delivered_settlements(claimed.events)));
   }
   return times;
 }
@@ -32,7 +32,7 @@ std::vector<double> batch_claim_times_ms(IEventRepository& store, const ClaimReq
 void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file) {
   context.progress("ordered claims after a restart");
   for (std::size_t done = 0; done < kClaimsAfterRestart; done += 10)
-    static_cast<void>(context.store.open(file)->append(context.samples.many(10 * kClaimBatchSize)));
+    static_cast<void>(context.store.open(file)->append(context.generator.next_events(10 * kClaimBatchSize)));
   ClaimRequest request = claim_request(kClaimBatchSize);
   request.ordering = Ordering::aggregate;
   const auto start = std::chrono::steady_clock::now();
@@ -41,9 +41,9 @@ void measure_restart(Context& context, const std::string& name, const std::files
   const std::vector<double> ordered = batch_claim_times_ms(*store, request);
   const std::vector<double> unordered = batch_claim_times_ms(*context.store.open(file), claim_request(kClaimBatchSize));
 
-  context.add({name, "first event after a restart", "ms", opening + ordered.front(), below(300)});
-  Measurement& later =
-      context.add({name, "later claims, p50", "ms", median(ordered), at_least(0.33), "against an unordered claim"});
+  context.add_measurement({name, "first event after a restart", "ms", opening + ordered.front(), below(300)});
+  Measurement& later = context.add_measurement(
+      {name, "later claims, p50", "ms", median(ordered), at_least(0.33), "against an unordered claim"});
   later.set_baseline_cost(median(unordered), "an unordered claim");
 }
 

@@ -36,8 +36,8 @@ void write_and_deliver(WaybillLoop& loop, EventGenerator& samples, std::size_t e
   constexpr std::size_t kAtOnce = 1000;
   for (std::size_t done = 0; done < events; done += kAtOnce) {
     check_interrupt();
-    loop.append(samples.many(std::min(kAtOnce, events - done)));
-    loop.relay(kAtOnce);
+    loop.append(samples.next_events(std::min(kAtOnce, events - done)));
+    loop.relay_batch(kAtOnce);
   }
   loop.finish();
 }
@@ -97,26 +97,27 @@ void measure_retention(Context& context) {
   for (std::size_t day = 1; day <= kMonthDays; ++day) {
     context.progress("retention: day " + std::to_string(day));
     for (std::size_t pass = 0; pass < kCleanupsPerDay; ++pass) {
-      write_and_deliver(loop, context.samples, events_per_day / kCleanupsPerDay);
+      write_and_deliver(loop, context.generator, events_per_day / kCleanupsPerDay);
       clock->advance();
       time_lock_waits_during_cleanup(cleaner, loop.repository(), waits_ms);
     }
     megabytes.push_back(static_cast<double>(std::filesystem::file_size(file)) / 1e6);
   }
-  context.add({"retention",
-               "file after 30 days of " + std::to_string(events_per_day) + " events",
-               "MB",
-               megabytes.back(),
-               {},
-               "archived after 3 days, purged after 14: " + require_retained(*kept, events_per_day)});
+  context.add_measurement({"retention",
+                           "file after 30 days of " + std::to_string(events_per_day) + " events",
+                           "MB",
+                           megabytes.back(),
+                           {},
+                           "archived after 3 days, purged after 14: " + require_retained(*kept, events_per_day)});
   const double growth = 100 * (megabytes.back() / megabytes[kDaysUntilPurge + 1] - 1);
-  context.add({"retention", "its growth since day 16", "%", growth, below(2)});
+  context.add_measurement({"retention", "its growth since day 16", "%", growth, below(2)});
   std::sort(waits_ms.begin(), waits_ms.end());
-  context.add({"retention", "a writer's wait during upkeep, p99", "ms", waits_ms[waits_ms.size() * 99 / 100]});
+  context.add_measurement(
+      {"retention", "a writer's wait during upkeep, p99", "ms", waits_ms[waits_ms.size() * 99 / 100]});
   constexpr double kLongestWaitMs = 20;
   const auto too_long = waits_ms.end() - std::upper_bound(waits_ms.begin(), waits_ms.end(), kLongestWaitMs);
-  context.add({"retention", "the longest", "ms", waits_ms.back(), below(kLongestWaitMs),
-               formatted("%td of %zu were over 20 ms", too_long, waits_ms.size())});
+  context.add_measurement({"retention", "the longest", "ms", waits_ms.back(), below(kLongestWaitMs),
+                           formatted("%td of %zu were over 20 ms", too_long, waits_ms.size())});
 }
 
 }  // namespace waybill::bench

@@ -47,7 +47,7 @@ std::vector<Route> open_routes(DeliveryCounters& shared, std::size_t only) {
 void append_backlog(Context& context, IEventRepository& repository, std::size_t each) {
   for (std::size_t done = 0; done < each; done += kClaimBatchSize)
     for (const char* topic : kTopics) {
-      std::vector<NewEvent> events = context.samples.many(kClaimBatchSize);
+      std::vector<NewEvent> events = context.generator.next_events(kClaimBatchSize);
       for (NewEvent& event : events) event.topic = topic;
       static_cast<void>(repository.append(events));
     }
@@ -96,8 +96,9 @@ void measure_routes(Context& context) {
     beside.push_back(rate_of_healthy_routes(context, each, true));
   }
   const std::string other = "the three beside a fourth that takes its events";
-  context.add(compare_rates("routes", "three routes beside one that hangs", beside, alone, other, at_least(0.9),
-                            "against " + other + "; " + std::to_string(each) + " events each"));
+  context.add_measurement(compare_rates("routes", "three routes beside one that hangs", beside, alone, other,
+                                        at_least(0.9),
+                                        "against " + other + "; " + std::to_string(each) + " events each"));
 }
 
 }  // namespace waybill::bench

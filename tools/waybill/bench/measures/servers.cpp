@@ -29,7 +29,8 @@ class ScratchDatabase {
     const auto repository = open();
     for (std::uint64_t done = 0; done < count; done += 1000) {
       check_interrupt();
-      static_cast<void>(repository->append(context_.samples.many(std::min<std::uint64_t>(1000, count - done))));
+      static_cast<void>(
+          repository->append(context_.generator.next_events(std::min<std::uint64_t>(1000, count - done))));
     }
   }
 
@@ -48,7 +49,7 @@ std::size_t settle_all(IEventRepository& repository, const ClaimRequest& request
     check_interrupt();
     const ExchangeResult result = repository.exchange(outcomes, request);
     if (result.claimed.events.empty() && !result.claimed.more && outcomes.empty()) return events;
-    outcomes = delivered(result.claimed.events);
+    outcomes = delivered_settlements(result.claimed.events);
     events += outcomes.size();
   }
 }
@@ -121,7 +122,8 @@ void compare_partitions(Context& context, Duration each, std::uint64_t backlog, 
     four.push_back(rate_with_shared_partitions(context, 4, each, is_slow ? 8 * backlog : backlog));
   }
   const std::string title = "4 relays with partitions, " + (is_slow ? format_duration(each) : "no time") + " an event";
-  context.add(compare_rates("partitions", title, four, one, "one relay", at_least(goal), "against one relay"));
+  context.add_measurement(
+      compare_rates("partitions", title, four, one, "one relay", at_least(goal), "against one relay"));
 }
 
 /// Returns the milliseconds of each claim. Settling is not timed.
@@ -129,11 +131,11 @@ std::vector<double> time_claims(Context& context, IEventRepository& repository, 
   std::vector<double> times;
   for (std::size_t i = 0; i < claims; ++i) {
     check_interrupt();
-    static_cast<void>(repository.append(context.samples.many(kClaimBatchSize)));
+    static_cast<void>(repository.append(context.generator.next_events(kClaimBatchSize)));
     const auto start = steady_clock::now();
     const ClaimResult claimed = repository.claim(claim_request(kClaimBatchSize));
     times.push_back(seconds_since(start) * 1e3);
-    static_cast<void>(repository.settle(delivered(claimed.events)));
+    static_cast<void>(repository.settle(delivered_settlements(claimed.events)));
   }
   return times;
 }
@@ -161,25 +163,25 @@ void measure_server_relays(Context& context) {
     one.push_back(drain_rate(context, 1, backlog));
     two.push_back(drain_rate(context, 2, backlog));
   }
-  context.add(compare_rates("two-relays", "two relays on one table", two, one, "one relay", at_least(1.25),
-                            "against one relay; " + std::to_string(backlog) + " events"));
+  context.add_measurement(compare_rates("two-relays", "two relays on one table", two, one, "one relay", at_least(1.25),
+                                        "against one relay; " + std::to_string(backlog) + " events"));
 }
 
 void measure_server_claim(Context& context) {
   const WorkloadSizes& sizes = context.sizes;
   const std::uint64_t pending = context.options.quick ? 10'000 : 100'000;
   const ScratchDatabase database(context, "crowd");
-  context.progress("writing " + std::to_string(sizes.finished + pending) + " rows");
+  context.progress("writing " + std::to_string(sizes.finished_rows + pending) + " rows");
   // The last field is publish_status and retry_count: first succeeded rows, then pending ones.
-  database.fill({1, sizes.finished, "CONCAT('order-', n % 100000)", "2, 0"});
-  database.fill({1 + sizes.finished, pending, "CONCAT('order-', n % 100000)", "0, 0"});
+  database.fill({1, sizes.finished_rows, "CONCAT('order-', n % 100000)", "2, 0"});
+  database.fill({1 + sizes.finished_rows, pending, "CONCAT('order-', n % 100000)", "0, 0"});
   const auto repository = database.open();
   // With fewer claims, one or two of them would decide the p99.
   const std::size_t claims = context.options.quick ? 200 : 1000;
   context.progress("waiting for the server to write the rows out");
   const DatabaseServer& server = *context.store.server();
   const auto start = steady_clock::now();
-  server.rest(database.file());
+  server.wait_until_idle(database.file());
   const double rest = seconds_since(start);
   const auto claim_line = [&](const std::string& title, const std::vector<double>& times, double limit) {
     return Measurement{server.scheme() + "-claim", title,        "ms",
@@ -187,25 +189,27 @@ void measure_server_claim(Context& context) {
   };
   context.progress("claims");
   const std::vector<double> alone = time_claims(context, *repository, claims);
-  Measurement& line = context.add(claim_line("claim 100 in a crowd, p99", alone, 10));
+  Measurement& line = context.add_measurement(claim_line("claim 100 in a crowd, p99", alone, 10));
   line.note += "; the server rested " + std::to_string(static_cast<int>(rest)) + " s after loading";
   const std::shared_ptr<void> snapshot = server.hold_snapshot(database.file());
   context.progress("claims beside an old snapshot");
   const std::vector<double> beside = time_claims(context, *repository, claims);
-  context.add(claim_line("the same beside an old snapshot", beside, 2 * percentile(alone, 0.99)));
+  context.add_measurement(claim_line("the same beside an old snapshot", beside, 2 * percentile(alone, 0.99)));
 }
 
 void measure_server_ordered(Context& context) {
   const WorkloadSizes& sizes = context.sizes;
   const ScratchDatabase database(context, "ordered");
-  const std::uint64_t followers = sizes.blocked * sizes.followers;
-  context.progress("writing " + std::to_string(sizes.blocked + followers + sizes.unblocked_events) + " rows");
-  const std::string blocked = "CONCAT('blocked-', n % " + std::to_string(sizes.blocked) + ")";
+  const std::uint64_t followers = sizes.blocked_aggregates * sizes.events_behind_head;
+  context.progress("writing " + std::to_string(sizes.blocked_aggregates + followers + sizes.unblocked_events) +
+                   " rows");
+  const std::string blocked = "CONCAT('blocked-', n % " + std::to_string(sizes.blocked_aggregates) + ")";
   // First a dead event for each blocked aggregate (status 3, five attempts), then the pending events that wait behind
   // those, and last the pending events of other aggregates, which are the only ones that can be delivered.
-  database.fill({1, sizes.blocked, blocked, "3, 5"});
-  database.fill({1 + sizes.blocked, followers, blocked, "0, 0"});
-  database.fill({1 + sizes.blocked + followers, sizes.unblocked_events, "CONCAT('order-', n % 10000)", "0, 0"});
+  database.fill({1, sizes.blocked_aggregates, blocked, "3, 5"});
+  database.fill({1 + sizes.blocked_aggregates, followers, blocked, "0, 0"});
+  database.fill(
+      {1 + sizes.blocked_aggregates + followers, sizes.unblocked_events, "CONCAT('order-', n % 10000)", "0, 0"});
   ClaimRequest request = claim_request_for_owner("relay");
   request.ordering = Ordering::aggregate;
   context.progress("ordered drain");
@@ -215,7 +219,7 @@ void measure_server_ordered(Context& context) {
   const double seconds = seconds_since(start);
   const double rate = static_cast<double>(events) / seconds;
   const std::string name = context.store.server()->scheme() + "-ordered";
-  context.add(
+  context.add_measurement(
       {name, "ordered drain behind blocked ones", "us/event", 1e6 / rate, below(1e6 / 3000),
        formatted("%zu of %zu events, %.0f events/s, %.1f s in all", events, sizes.unblocked_events, rate, seconds)});
   measure_restart(context, name, database.file());
@@ -247,7 +251,7 @@ void count_deadlocks(Context& context, bool partitions) {
     workers.push_back(repeat_until(
         end,
         [&store = *stores[producer], samples = EventGenerator(1 + producer * 100'000'000'000, producer + 1)]() mutable {
-          static_cast<void>(store.append(samples.many(1 + samples.one().event_payload.size() % 20)));
+          static_cast<void>(store.append(samples.next_events(1 + samples.next_event().event_payload.size() % 20)));
           std::this_thread::sleep_for(std::chrono::milliseconds{10});
         }));
   for (std::size_t relay = 0; relay < relays; ++relay)
@@ -256,7 +260,7 @@ void count_deadlocks(Context& context, bool partitions) {
           ClaimRequest request = claim_request_for_owner("relay-" + std::to_string(relay));
           if (partitions) request.partitions.bits = std::uint64_t{0xFFFF} << (16 * relay);
           const ClaimResult claimed = store.claim(request);
-          std::vector<Settlement> outcomes = delivered(claimed.events);
+          std::vector<Settlement> outcomes = delivered_settlements(claimed.events);
           for (Settlement& outcome : outcomes) {
             if (++turn % 20 != 0) continue;
             outcome.command = Command::fail;
@@ -281,7 +285,7 @@ void count_deadlocks(Context& context, bool partitions) {
   const auto count = static_cast<double>(server.deadlocks(database.file()) - before);
   const std::string note = std::to_string(length.count()) + " s of 4 producers, " + std::to_string(relays) +
                            " relays and an archiver; " + std::to_string(settled.load()) + " events settled";
-  context.add(
+  context.add_measurement(
       {partitions ? "partition-deadlocks" : "deadlocks", "deadlocks seen by the server", "", count, below(1), note});
 }
 

@@ -46,7 +46,7 @@ class RepeatingTask {
 
   [[nodiscard]] bool is_running() const { return completion_.wait_for(Duration{0}) == std::future_status::timeout; }
   /// Throws what the work has thrown.
-  void end() {
+  void stop() {
     stop_signal_.reset();
     completion_.get();
   }
@@ -57,16 +57,16 @@ class RepeatingTask {
 };
 
 struct SteadyPhase {
-  double seconds{0};    ///< The time that the work took.
-  double delivered{0};  ///< So many rows a second were marked as delivered.
-  std::vector<double> commits_ms{};
+  double seconds{0};        ///< The time that the work took.
+  double delivery_rate{0};  ///< So many rows a second were marked as delivered.
+  std::vector<double> commit_latencies_ms{};
 };
 
 /// A running relay, and the programs around it.
 class SteadyLoad {
  public:
   SteadyLoad(Context& context, const Store& store, const std::filesystem::path& file, MaintenanceOptions maintenance)
-      : max_backlog_(context.sizes.finished / 100),
+      : max_backlog_(context.sizes.finished_rows / 100),
         producer_(store.connect()),
         single_event_writer_(store.connect()),
         counting_connection_(store.connect()),
@@ -83,7 +83,7 @@ class SteadyLoad {
 
   /// Writes up to `rate` events a second for as long as `work` takes, and until `least` events are written. Meanwhile
   /// one thread times a single-event commit every 5 ms, and another counts the store as the metrics do.
-  SteadyPhase beside(double rate, const std::function<void()>& work, std::uint64_t least = 0) {
+  SteadyPhase run_during(double rate, const std::function<void()>& work, std::uint64_t least = 0) {
     SteadyPhase phase;
     const std::uint64_t waiting_before = backlog_depth();
     const auto begun = std::chrono::steady_clock::now();
@@ -94,12 +94,12 @@ class SteadyLoad {
       // the room that it found last time.
       if (written >= allowed) allowed = written + max_backlog_ - std::min(max_backlog_, backlog_depth());
       if (written >= allowed) return 0.02;
-      producer_.append(batch_samples_.many(kClaimBatchSize));
+      producer_.append(batch_generator_.next_events(kClaimBatchSize));
       written += kClaimBatchSize;
       return static_cast<double>(written) / rate - seconds_since(begun);
     });
     RepeatingTask committing([&] {
-      phase.commits_ms.push_back(1e3 * seconds_of([&] { commit_one(); }));
+      phase.commit_latencies_ms.push_back(1e3 * seconds_of([&] { commit_one(); }));
       return 0.005;
     });
     // `serve` counts at about this pace.
@@ -107,11 +107,11 @@ class SteadyLoad {
         [&] { return std::max(1.0, 100 * seconds_of([&] { (void)count_store(*counting_connection_); })); });
     phase.seconds = seconds_of(work);
     while (written < least && producing.is_running()) interruptible_sleep(std::chrono::milliseconds{10});
-    producing.end();
-    committing.end();
-    const std::uint64_t delivered = waiting_before + written + phase.commits_ms.size() - backlog_depth();
-    phase.delivered = static_cast<double>(delivered) / seconds_since(begun);
-    counting.end();
+    producing.stop();
+    committing.stop();
+    const std::uint64_t delivered = waiting_before + written + phase.commit_latencies_ms.size() - backlog_depth();
+    phase.delivery_rate = static_cast<double>(delivered) / seconds_since(begun);
+    counting.stop();
     return phase;
   }
 
@@ -134,7 +134,7 @@ class SteadyLoad {
   // Commits one event as an application would. On SQLite that takes a plain connection, because it waits for the write
   // lock by SQLite's busy timeout, unlike Waybill's own connections.
   void commit_one() {
-    const NewEvent event = single_commit_samples_.one();
+    const NewEvent event = single_commit_generator_.next_event();
     if (sqlite_connection_ == nullptr) return single_event_writer_.append({&event, 1});
     execute(sqlite_connection_.get(),
             "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
@@ -144,8 +144,8 @@ class SteadyLoad {
   }
 
   const std::uint64_t max_backlog_;
-  EventGenerator batch_samples_{kFirstSampleNumber};
-  EventGenerator single_commit_samples_{2 * kFirstSampleNumber, 2};
+  EventGenerator batch_generator_{kFirstSampleNumber};
+  EventGenerator single_commit_generator_{2 * kFirstSampleNumber, 2};
   WaybillLoop producer_;
   WaybillLoop single_event_writer_;
   Database sqlite_connection_;
@@ -158,7 +158,7 @@ Store store_with_history(Context& context, const std::filesystem::path& file, un
   constexpr std::uint64_t kBytesPerRow = 1000;
   DatabaseServer* const server = context.store.server();
   if (server == nullptr)
-    context.workspace.require_free_space(kBytesPerRow * (context.sizes.finished + 2 * rows_per_slice * slices));
+    context.workspace.require_free_space(kBytesPerRow * (context.sizes.finished_rows + 2 * rows_per_slice * slices));
   context.store.create_with_preset(file);
   std::uint64_t first = 1;
   const auto add = [&](std::uint64_t count, std::chrono::days age) {
@@ -166,12 +166,12 @@ Store store_with_history(Context& context, const std::filesystem::path& file, un
     if (server != nullptr)
       server->fill(file, {first, count, "CONCAT('order-', n * 2654435761 % 4294967296 % 100000)", "2, 0", age});
     else
-      fill(file, {.first = first, .count = count, .age = age});
+      fill(file, {.first_row_number = first, .count = count, .age = age});
     first += count;
   };
   while (slices-- > 0) add(rows_per_slice, age_of_history_slice(slices));
-  add(context.sizes.finished, {});
-  if (server != nullptr) server->rest(file);
+  add(context.sizes.finished_rows, {});
+  if (server != nullptr) server->wait_until_idle(file);
   return open_store(context.store.url_of(file));
 }
 
@@ -193,30 +193,30 @@ void purge_slice(const Store& store, unsigned slice, std::uint64_t expected) {
 
 /// Each has a value for each round.
 struct SteadyRounds {
-  std::vector<double> purged, delivered, sustained_rates, plain_sql_rates, rates_without_history,
+  std::vector<double> purge_rates, delivery_rates, sustained_rates, plain_sql_rates, rates_without_history,
       commit_p99_while_purging, commit_p99_without_purging, p99_ratio;
 };
 
 void report_steady_state(Context& context, const SteadyRounds& rounds) {
   const std::string method = "written, delivered, counted and purged at once, behind " +
-                             std::to_string(context.sizes.finished) + " finished rows";
+                             std::to_string(context.sizes.finished_rows) + " finished rows";
   if (rounds.plain_sql_rates.empty())
-    context.add({"steady", "sustained rate", "events/s", median(rounds.sustained_rates), {}, method});
+    context.add_measurement({"steady", "sustained rate", "events/s", median(rounds.sustained_rates), {}, method});
   else
-    context.add(compare_rates("steady", "sustained rate", rounds.sustained_rates, rounds.plain_sql_rates,
-                              "a bare SQL loop on the same table", at_least(0.85), method));
-  context.add(compare_rates("steady", "purging to delivering", rounds.purged, rounds.delivered,
-                            "delivered in the round", at_least(1),
-                            "a whole pass of maintenance, against delivering at least as many rows at full load"));
-  Measurement& line = context.add(
+    context.add_measurement(compare_rates("steady", "sustained rate", rounds.sustained_rates, rounds.plain_sql_rates,
+                                          "a bare SQL loop on the same table", at_least(0.85), method));
+  context.add_measurement(compare_rates(
+      "steady", "purging to delivering", rounds.purge_rates, rounds.delivery_rates, "delivered in the round",
+      at_least(1), "a whole pass of maintenance, against delivering at least as many rows at full load"));
+  Measurement& line = context.add_measurement(
       {"steady", "a commit's p99 beside purging, to that without", "times", median(rounds.p99_ratio), below(2)});
   line.details = {{"beside_ms", median(rounds.commit_p99_while_purging)},
                   {"without_ms", median(rounds.commit_p99_without_purging)}};
   line.note =
       formatted("%.2f against %.2f ms, at half the sustained rate", line.details[0].second, line.details[1].second);
-  context.add(compare_rates("steady", "sustained rate with purge-after=1s", rounds.rates_without_history,
-                            rounds.sustained_rates, "the preset's purge-after", {},
-                            "each event is deleted when it has been delivered"));
+  context.add_measurement(compare_rates("steady", "sustained rate with purge-after=1s", rounds.rates_without_history,
+                                        rounds.sustained_rates, "the preset's purge-after", {},
+                                        "each event is deleted when it has been delivered"));
 }
 
 /// Returns the rate of each round on a store that keeps no history.
@@ -231,7 +231,7 @@ std::vector<double> rates_with_immediate_purge(Context& context) {
     const auto work = [&] { interruptible_sleep(std::chrono::seconds{3 * context.sizes.contention_seconds}); };
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: with purge-after=1s, round " + std::to_string(round));
-      rates.push_back(load.beside(kUnlimitedRate, work).delivered);
+      rates.push_back(load.run_during(kUnlimitedRate, work).delivery_rate);
     }
   }
   context.store.remove(file);
@@ -241,7 +241,7 @@ std::vector<double> rates_with_immediate_purge(Context& context) {
 }  // namespace
 
 void measure_steady_state(Context& context) {
-  const std::uint64_t rows_per_slice = context.sizes.finished / 5;
+  const std::uint64_t rows_per_slice = context.sizes.finished_rows / 5;
   const std::filesystem::path file = context.workspace.unique_path("steady");
   SteadyRounds rounds;
   {
@@ -255,18 +255,20 @@ void measure_steady_state(Context& context) {
       // The phase goes on until as many events have been written as purged, as in a steady state and in the plain SQL
       // baseline. If it ended with the purge, a quicker purge would take a larger share of the machine, and lower the
       // result.
-      const SteadyPhase full = load.beside(kUnlimitedRate, purge, rows_per_slice);
-      if (full.delivered == 0) throw std::runtime_error("no event was delivered during a pass of maintenance");
-      rounds.purged.push_back(static_cast<double>(rows_per_slice) / full.seconds);
-      rounds.delivered.push_back(full.delivered);
-      const double half = rounds.sustained_rates.emplace_back(std::min(rounds.purged.back(), full.delivered)) / 2;
+      const SteadyPhase full = load.run_during(kUnlimitedRate, purge, rows_per_slice);
+      if (full.delivery_rate == 0) throw std::runtime_error("no event was delivered during a pass of maintenance");
+      rounds.purge_rates.push_back(static_cast<double>(rows_per_slice) / full.seconds);
+      rounds.delivery_rates.push_back(full.delivery_rate);
+      const double half =
+          rounds.sustained_rates.emplace_back(std::min(rounds.purge_rates.back(), full.delivery_rate)) / 2;
       load.wait_until_drained();
-      const SteadyPhase beside = load.beside(half, purge);
+      const SteadyPhase beside = load.run_during(half, purge);
       load.wait_until_drained();
       const SteadyPhase without =
-          load.beside(half, [&] { interruptible_sleep(Duration{std::llround(beside.seconds * 1e6)}); });
-      rounds.p99_ratio.push_back(rounds.commit_p99_while_purging.emplace_back(percentile(beside.commits_ms, 0.99)) /
-                                 rounds.commit_p99_without_purging.emplace_back(percentile(without.commits_ms, 0.99)));
+          load.run_during(half, [&] { interruptible_sleep(Duration{std::llround(beside.seconds * 1e6)}); });
+      rounds.p99_ratio.push_back(
+          rounds.commit_p99_while_purging.emplace_back(percentile(beside.commit_latencies_ms, 0.99)) /
+          rounds.commit_p99_without_purging.emplace_back(percentile(without.commit_latencies_ms, 0.99)));
     }
   }
   EventGenerator samples{3 * kFirstSampleNumber, 3};

@@ -29,7 +29,7 @@ std::filesystem::path subscribed_store(Context& context, std::size_t subscriptio
   }
   for (std::uint64_t done = 0; done < events; done += kSubscribedTopics) {
     check_interrupt();
-    std::vector<NewEvent> batch = context.samples.many(kSubscribedTopics);
+    std::vector<NewEvent> batch = context.generator.next_events(kSubscribedTopics);
     for (std::size_t at = 0; at < batch.size(); ++at) batch[at].topic = numbered_topic(at);
     static_cast<void>(store->append(batch));
   }
@@ -45,8 +45,8 @@ SubscriptionOptions null_transport_options() {
 }
 
 struct FanOutResults {
-  std::vector<double> deliveries;  ///< Per second.
-  std::vector<double> bytes;       ///< Per event.
+  std::vector<double> deliveries_per_second;  ///< Per second.
+  std::vector<double> bytes_per_event;        ///< Per event.
 };
 
 /// Runs the subscriptions as the command does, beside a route that finishes the events.
@@ -63,8 +63,9 @@ void measure_fan_out_round(Context& context, std::size_t subscriptions, std::uin
     static_cast<void>(run_relay_until_drained(context.store, file, std::make_unique<NullTransport>(), {}));
     deliveries = running.get().total.delivered;
   }
-  figures.deliveries.push_back(static_cast<double>(deliveries) / seconds_since(start));
-  figures.bytes.push_back(static_cast<double>(io_counters().wchar - before.wchar) / static_cast<double>(events));
+  figures.deliveries_per_second.push_back(static_cast<double>(deliveries) / seconds_since(start));
+  figures.bytes_per_event.push_back(static_cast<double>(io_counters().wchar - before.wchar) /
+                                    static_cast<double>(events));
   context.store.remove(file);
   check_interrupt();
   if (deliveries != subscriptions * events) throw std::runtime_error("the subscriptions did not get every event once");
@@ -83,7 +84,7 @@ class SubscriptionClaimTimer {
   SubscriptionClaimTimer& operator=(const SubscriptionClaimTimer&) = delete;
 
   /// Returns the milliseconds of one step, which also records the previous batch.
-  double claim() {
+  double time_claim_ms() {
     const auto start = std::chrono::steady_clock::now();
     const SubscriptionRelay::Step step = relay_.step(1);
     const double took = 1e3 * seconds_since(start);
@@ -103,7 +104,7 @@ class SubscriptionClaimTimer {
 }  // namespace
 
 void measure_subscriptions(Context& context) {
-  const std::uint64_t events = context.sizes.drain / (context.store.server() != nullptr ? 50 : 10);
+  const std::uint64_t events = context.sizes.drain_events / (context.store.server() != nullptr ? 50 : 10);
   FanOutResults one;
   FanOutResults ten;
   for (unsigned round = 0; round < context.rounds; ++round) {
@@ -111,17 +112,17 @@ void measure_subscriptions(Context& context) {
     measure_fan_out_round(context, 1, events, one);
     measure_fan_out_round(context, 10, events, ten);
   }
-  context.add(compare_rates("subscriptions", "deliveries to 10 subscriptions", ten.deliveries, one.deliveries,
-                            "one subscription", at_least(4),
-                            "against one; with the claim and settlement that finish each event"));
+  context.add_measurement(compare_rates("subscriptions", "deliveries to 10 subscriptions", ten.deliveries_per_second,
+                                        one.deliveries_per_second, "one subscription", at_least(4),
+                                        "against one; with the claim and settlement that finish each event"));
   if (!context.store.is_sqlite()) return;
-  Measurement& bytes =
-      context.add({"subscriptions", "bytes written for them", "B/event", median(ten.bytes), at_least(0.4)});
-  bytes.set_baseline_cost(median(one.bytes), "one subscription");
+  Measurement& bytes = context.add_measurement(
+      {"subscriptions", "bytes written for them", "B/event", median(ten.bytes_per_event), at_least(0.4)});
+  bytes.set_baseline_cost(median(one.bytes_per_event), "one subscription");
 }
 
 void measure_many_subscriptions(Context& context) {
-  const std::uint64_t events = context.sizes.drain;
+  const std::uint64_t events = context.sizes.drain_events;
   context.workspace.require_free_space(events * 1'500);
   context.progress("subscriptions: writing " + std::to_string(events) + " events twice");
   SubscriptionClaimTimer few(context, 10, events);
@@ -130,11 +131,11 @@ void measure_many_subscriptions(Context& context) {
   std::vector<double> of_many;
   for (std::uint64_t turn = 0; turn < std::max<std::uint64_t>(10, 10 * events / kSubscribedTopics / kRelayBatchSize);
        ++turn) {
-    of_few.push_back(few.claim());
-    of_many.push_back(many.claim());
+    of_few.push_back(few.time_claim_ms());
+    of_many.push_back(many.time_claim_ms());
   }
-  Measurement& line = context.add({"many-subscriptions", "claim with many subscriptions, p50", "ms", median(of_many),
-                                   at_least(1), "against 10 subscriptions"});
+  Measurement& line = context.add_measurement({"many-subscriptions", "claim with many subscriptions, p50", "ms",
+                                               median(of_many), at_least(1), "against 10 subscriptions"});
   line.set_baseline_cost(median(of_few), "10 subscriptions");
 }
 

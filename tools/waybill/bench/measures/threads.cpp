@@ -27,13 +27,13 @@ double concurrent_append_rate(std::size_t producers, const std::vector<NewEvent>
 
 double rate_with_one_producer(Context& context, const std::filesystem::path& file, std::size_t count) {
   const std::shared_ptr<IEventRepository> repository = context.store.open(file);
-  return concurrent_append_rate(1, context.samples.many(count), [&](std::size_t) -> AppendOne {
+  return concurrent_append_rate(1, context.generator.next_events(count), [&](std::size_t) -> AppendOne {
     return [repository](NewEvent event) { static_cast<void>(repository->append({&event, 1})); };
   });
 }
 
 double rate_with_connection_per_producer(Context& context, const std::filesystem::path& file, std::size_t count) {
-  return concurrent_append_rate(kProducers, context.samples.many(count), [&](std::size_t) -> AppendOne {
+  return concurrent_append_rate(kProducers, context.generator.next_events(count), [&](std::size_t) -> AppendOne {
     const std::shared_ptr<IEventRepository> repository = context.store.open(file);
     return [repository](NewEvent event) {
       for (;;) {
@@ -53,7 +53,7 @@ double rate_with_connection_per_producer(Context& context, const std::filesystem
 double append_rate_with_appender(Context& context, const std::filesystem::path& file, std::size_t producers,
                                  std::size_t count) {
   Appender appender(context.store.open(file));
-  return concurrent_append_rate(producers, context.samples.many(count), [&](std::size_t) -> AppendOne {
+  return concurrent_append_rate(producers, context.generator.next_events(count), [&](std::size_t) -> AppendOne {
     return [&appender](NewEvent event) { static_cast<void>(appender.append(std::move(event))); };
   });
 }
@@ -63,7 +63,7 @@ void measure_group_commit(Context& context) {
   std::vector<double> single;
   std::vector<double> queued;
   std::vector<double> own;
-  const std::size_t count = context.sizes.group;
+  const std::size_t count = context.sizes.group_commit_events;
   const std::filesystem::path file = context.new_store("group");
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("group commit: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
@@ -74,13 +74,14 @@ void measure_group_commit(Context& context) {
   }
   context.store.remove(file);
   const std::optional<Goal> goal = context.store.is_sqlite() ? std::optional(at_least(3)) : std::nullopt;
-  context.add(compare_rates("group-commit", "8 producers, one Appender", group, single, "one producer, append 1", goal,
-                            "against one producer that appends 1 by 1"));
-  context.add(compare_rates("group-commit", "1 producer, one Appender", queued, single, "one producer, append 1", {},
-                            "against the same without Appender"));
+  context.add_measurement(compare_rates("group-commit", "8 producers, one Appender", group, single,
+                                        "one producer, append 1", goal, "against one producer that appends 1 by 1"));
+  context.add_measurement(compare_rates("group-commit", "1 producer, one Appender", queued, single,
+                                        "one producer, append 1", {}, "against the same without Appender"));
   if (own.empty()) return;
-  context.add(compare_rates("group-commit", "8 producers, one Appender", group, own, "eight connections of our store",
-                            {}, "against 8 producers with a connection each"));
+  context.add_measurement(compare_rates("group-commit", "8 producers, one Appender", group, own,
+                                        "eight connections of our store", {},
+                                        "against 8 producers with a connection each"));
 }
 
 }  // namespace waybill::bench

@@ -29,16 +29,16 @@ Comparison batched_comparison(const char* name, const char* title, std::size_t e
   return {name, title, events, [=](OutboxLoop& loop, std::span<const NewEvent> list) { work(loop, list, batch); }};
 }
 
-void report(Context& context, const Comparison& comparison, std::optional<double> goal) {
+void run_and_report(Context& context, const Comparison& comparison, std::optional<double> goal) {
   const std::vector<RoundResult> rounds = run_rounds(context, comparison);
-  Measurement& line = context.add(measurement_of_rounds(comparison, rounds));
+  Measurement& line = context.add_measurement(measurement_of_rounds(comparison, rounds));
   if (goal && line.ratio) line.goal = at_least(*goal);
   context.rounds_by_comparison[comparison.name] = rounds;
 }
 
 void report_bytes_written(Context& context, const std::string& comparison, const std::string& what) {
   const std::vector<RoundResult>& rounds = context.rounds_by_comparison.at(comparison);
-  if (rounds.empty() || !rounds.front().naive) return;
+  if (rounds.empty() || !rounds.front().baseline_usage) return;
   const auto add = [&](const std::string& kind, std::uint64_t ResourceUsage::*counter) {
     const auto per_event = [&](const ResourceUsage& effort) {
       return effort.per_event(static_cast<double>(effort.*counter));
@@ -47,12 +47,12 @@ void report_bytes_written(Context& context, const std::string& comparison, const
     std::vector<double> naive;
     std::vector<double> ratios;
     for (const RoundResult& round : rounds) {
-      ours.push_back(per_event(round.ours));
-      naive.push_back(per_event(*round.naive));
+      ours.push_back(per_event(round.waybill_usage));
+      naive.push_back(per_event(*round.baseline_usage));
       if (ours.back() > 0) ratios.push_back(naive.back() / ours.back());
     }
-    Measurement& line = context.add({"bytes", "bytes " + kind + ", " + what, "B/event", median(ours)});
-    line.other = median(naive);
+    Measurement& line = context.add_measurement({"bytes", "bytes " + kind + ", " + what, "B/event", median(ours)});
+    line.baseline_value = median(naive);
     if (!ratios.empty()) line.ratio = median_and_range_of(ratios);
   };
   add("written", &ResourceUsage::wchar);
@@ -63,41 +63,41 @@ void report_bytes_written(Context& context, const std::string& comparison, const
 
 void measure_append_1(Context& context) {
   const std::optional<double> goal = context.store.is_sqlite() ? std::optional(0.85) : std::nullopt;
-  report(context, batched_comparison("append-1", "append 1", context.sizes.append_1_events, 1, append_in_batches),
-         goal);
+  run_and_report(context,
+                 batched_comparison("append-1", "append 1", context.sizes.append_1_events, 1, append_in_batches), goal);
 }
 
 void measure_append_100(Context& context) {
-  report(context,
-         batched_comparison("append-100", "append 100", context.sizes.batch_100_events, 100, append_in_batches),
-         std::nullopt);
+  run_and_report(context,
+                 batched_comparison("append-100", "append 100", context.sizes.batch_100_events, 100, append_in_batches),
+                 std::nullopt);
 }
 
 void measure_claim_settle(Context& context) {
   Comparison comparison{"claim-settle", "claim + settle 100, from a backlog", context.sizes.batch_100_events};
   const std::size_t backlog = context.sizes.batch_100_events * context.sizes.turns_per_round;
   comparison.prepare = [backlog](OutboxLoop& loop) {
-    append_in_batches(loop, EventGenerator(1, 2).many(backlog), 1000);
+    append_in_batches(loop, EventGenerator(1, 2).next_events(backlog), 1000);
   };
-  comparison.turn = [](OutboxLoop& loop, std::span<const NewEvent> list) {
+  comparison.run_turn = [](OutboxLoop& loop, std::span<const NewEvent> list) {
     deliver_event_count(loop, list.size(), 100);
   };
-  report(context, comparison, std::nullopt);
+  run_and_report(context, comparison, std::nullopt);
 }
 
 void measure_cycle_100(Context& context) {
   const DatabaseServer* server = context.store.server();
-  report(
+  run_and_report(
       context,
       batched_comparison("cycle-100", "full cycle, batch 100", context.sizes.batch_100_events, 100, append_and_deliver),
       server != nullptr ? server->cycle_speedup_goal() : 1.1);
 }
 
 void measure_cycle_1000(Context& context) {
-  report(context,
-         batched_comparison("cycle-1000", "full cycle, batch 1000", context.sizes.batch_1000_events, 1000,
-                            append_and_deliver),
-         std::nullopt);
+  run_and_report(context,
+                 batched_comparison("cycle-1000", "full cycle, batch 1000", context.sizes.batch_1000_events, 1000,
+                                    append_and_deliver),
+                 std::nullopt);
 }
 
 #ifdef WAYBILL_WITH_SQLITE
@@ -105,8 +105,9 @@ void measure_cycle_with_history(Context& context) {
   Comparison comparison = batched_comparison("history", "full cycle, batch 100, long history",
                                              context.sizes.batch_100_events, 100, append_and_deliver);
   comparison.files = stores_with_history(context, false);
-  report(context, comparison, 2.5);
-  context.report.measurements.back().note += ", beside " + std::to_string(context.sizes.finished) + " finished rows";
+  run_and_report(context, comparison, 2.5);
+  context.report.measurements.back().note +=
+      ", beside " + std::to_string(context.sizes.finished_rows) + " finished rows";
 }
 #endif
 

@@ -144,12 +144,12 @@ void measure_faulty_webhook_delay(Context& context) {
     for (const std::filesystem::path& file : files) context.store.remove(file);
   }
   for (std::size_t at = 0; at < kFaultScenarios.size(); ++at)
-    context.add({.name = "trouble",
-                 .title = std::string("a good event's delay, p99: ") + kFaultScenarios[at].title,
-                 .unit = "ms",
-                 .ours = percentile(delays[at], 0.99),
-                 .note = percentiles_note(delays[at]),
-                 .details = {{"events", static_cast<double>(delays[at].size())}}});
+    context.add_measurement({.benchmark_name = "trouble",
+                             .title = std::string("a good event's delay, p99: ") + kFaultScenarios[at].title,
+                             .unit = "ms",
+                             .waybill_value = percentile(delays[at], 0.99),
+                             .note = percentiles_note(delays[at]),
+                             .details = {{"events", static_cast<double>(delays[at].size())}}});
 }
 
 }  // namespace waybill::bench

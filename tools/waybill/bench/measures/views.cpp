@@ -54,7 +54,7 @@ BacklogStore make_backlog(Context& context, std::uint64_t rows) {
     // Each aggregate has 40 consecutive pending rows. The ids are zero-padded, because rows that come in the order of
     // the aggregates' index are written fastest.
     server->fill(file, {1, rows, "LPAD(CONCAT(n - n % 40), 12, '0')", "0, 0"});
-    server->rest(file);
+    server->wait_until_idle(file);
   } else {
     context.workspace.require_free_space(kBytesPerRow * rows);
     fill(file, {RowKind::pending, 1, rows});
@@ -110,14 +110,14 @@ void compare_in_turns(Context& context, Measurement line, unsigned turns,
     times[1].push_back(1000 * other);
     ratios.push_back(other / ours);
   }
-  line.ours = median(times[0]);
-  line.other = median(times[1]);
+  line.waybill_value = median(times[0]);
+  line.baseline_value = median(times[1]);
   line.ratio = median_and_range_of(ratios);
-  context.add(std::move(line));
+  context.add_measurement(std::move(line));
 }
 
 /// Compares a view of the large backlog with the same view of the small one.
-void compare_sizes(Context& context, const std::string& title, const std::array<TimedRun, 2>& large_and_small) {
+void compare_backlog_sizes(Context& context, const std::string& title, const std::array<TimedRun, 2>& large_and_small) {
   Measurement line{"views", title, "ms", {}, at_least(0.5), "against 4,000 pending events; at most twice as long"};
   line.baseline_label = "4,000 events";
   compare_in_turns(context, std::move(line), kRepetitionsPerRound * context.rounds, large_and_small);
@@ -127,8 +127,9 @@ void compare_pages(Context& context, const BacklogStore& large, const BacklogSto
   const auto of_large = server_after_first_count(context, large);
   const auto of_small = server_after_first_count(context, small);
   for (const std::string path : {"/api/v1/stats", "/metrics"})
-    compare_sizes(context, std::string("GET ").append(path).append(size),
-                  {[&] { return seconds_of_page(*of_large, path); }, [&] { return seconds_of_page(*of_small, path); }});
+    compare_backlog_sizes(
+        context, std::string("GET ").append(path).append(size),
+        {[&] { return seconds_of_page(*of_large, path); }, [&] { return seconds_of_page(*of_small, path); }});
 }
 
 void compare_check(Context& context, const BacklogStore& large, const std::string& size) {
@@ -156,8 +157,8 @@ void measure_monitoring_cost(Context& context) {
     return seconds_of_command(context, one, {"show", one.last_event_no});
   };
   compare_pages(context, large, small, size);
-  compare_sizes(context, "waybill who" + size, {[&] { return who(large); }, [&] { return who(small); }});
-  compare_sizes(context, "waybill show" + size, {[&] { return show(large); }, [&] { return show(small); }});
+  compare_backlog_sizes(context, "waybill who" + size, {[&] { return who(large); }, [&] { return who(small); }});
+  compare_backlog_sizes(context, "waybill show" + size, {[&] { return show(large); }, [&] { return show(small); }});
   compare_check(context, large, size);
   context.store.remove(small.file);
   context.store.remove(large.file);

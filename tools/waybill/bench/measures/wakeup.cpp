@@ -37,15 +37,15 @@ void wait_and_claim(const BenchStoreFactory& store, const std::filesystem::path&
       }
       ++shared.claimed_event_count;
     }
-    outcomes = delivered(result.claimed.events);
+    outcomes = delivered_settlements(result.claimed.events);
     shared.ready = true;
     if (outcomes.empty() && !result.claimed.more) repository->wait_for_work(std::chrono::seconds(1));
   }
 }
 
 struct WakeTimes {
-  std::vector<double> milliseconds;
-  std::vector<double> woken_milliseconds;
+  std::vector<double> commit_to_claim_ms;
+  std::vector<double> commit_to_wakeup_ms;
   double idle_cpu_percent{0};
 };
 
@@ -64,8 +64,8 @@ WakeTimes time_wakeups(Context& context, const std::filesystem::path& file) {
     return std::max(0.0, static_cast<double>(at - committed) / 1e6);
   };
   for (std::size_t i = 0; i < count; ++i) {
-    times.milliseconds.push_back(since_commit(shared->claimed_at_ns[i], committed_at[i]));
-    times.woken_milliseconds.push_back(since_commit(shared->woken_at_ns[i], committed_at[i]));
+    times.commit_to_claim_ms.push_back(since_commit(shared->claimed_at_ns[i], committed_at[i]));
+    times.commit_to_wakeup_ms.push_back(since_commit(shared->woken_at_ns[i], committed_at[i]));
   }
   context.progress("wake-up: idle");
   interruptible_sleep(std::chrono::milliseconds(1500));  // Let the last settlement and its follow-up work finish.
@@ -85,7 +85,7 @@ std::vector<std::int64_t> append_with_pauses(Context& context, IEventRepository&
   EventGenerator samples;
   for (std::size_t i = 0; i < count; ++i) {
     if (i % 100 == 0) context.progress(title + ": " + std::to_string(i) + " of " + std::to_string(count));
-    const NewEvent event = samples.one();
+    const NewEvent event = samples.next_event();
     static_cast<void>(store.append({&event, 1}));
     committed_at.push_back(monotonic_ns());
     // The pauses are uneven, so that they do not fall in step with any polling interval.
@@ -99,17 +99,17 @@ void measure_wakeup(Context& context) {
   const WakeTimes times = time_wakeups(context, file);
   context.store.remove(file);
   const double goal = context.store.is_sqlite() ? 2 : 5;
-  Measurement& line =
-      context.add({"wakeup", "wake-up across processes, p99", "ms", percentile(times.milliseconds, 0.99), below(goal)});
+  Measurement& line = context.add_measurement(
+      {"wakeup", "wake-up across processes, p99", "ms", percentile(times.commit_to_claim_ms, 0.99), below(goal)});
   line.note =
       formatted("from commit to claim committed: p50 %.2f, max %.2f ms; to the end of the wait: p50 %.2f, p99 %.2f ms",
-                median(times.milliseconds), largest(times.milliseconds), median(times.woken_milliseconds),
-                percentile(times.woken_milliseconds, 0.99));
-  line.details = {{"p50_ms", median(times.milliseconds)},
-                  {"max_ms", largest(times.milliseconds)},
-                  {"woken_p50_ms", median(times.woken_milliseconds)},
-                  {"woken_p99_ms", percentile(times.woken_milliseconds, 0.99)}};
-  context.add({"wakeup", "CPU of the waiting process when idle", "%", times.idle_cpu_percent, below(2)});
+                median(times.commit_to_claim_ms), largest(times.commit_to_claim_ms), median(times.commit_to_wakeup_ms),
+                percentile(times.commit_to_wakeup_ms, 0.99));
+  line.details = {{"p50_ms", median(times.commit_to_claim_ms)},
+                  {"max_ms", largest(times.commit_to_claim_ms)},
+                  {"woken_p50_ms", median(times.commit_to_wakeup_ms)},
+                  {"woken_p99_ms", percentile(times.commit_to_wakeup_ms, 0.99)}};
+  context.add_measurement({"wakeup", "CPU of the waiting process when idle", "%", times.idle_cpu_percent, below(2)});
 }
 
 }  // namespace waybill::bench

@@ -81,8 +81,9 @@ DiskCostPerEvent measure_disk_cost(const std::function<std::unique_ptr<OutboxLoo
   std::unique_ptr<OutboxLoop> loop = open();
   for (std::size_t done = 0; done < batches; ++done) {
     check_interrupt();
-    loop->append(samples.many(batch));
-    if (loop->relay(kClaimBatchSize) != batch) throw std::runtime_error("a claim did not bring the events that wait");
+    loop->append(samples.next_events(batch));
+    if (loop->relay_batch(kClaimBatchSize) != batch)
+      throw std::runtime_error("a claim did not bring the events that wait");
     loop->finish();
   }
   loop.reset();
@@ -94,18 +95,18 @@ DiskCostPerEvent measure_disk_cost(const std::function<std::unique_ptr<OutboxLoo
 void compare_disk_cost(Context& context, const BenchStoreFactory& store, std::size_t batches, std::size_t batch,
                        std::optional<Goal> goal, const std::string& mode = {}) {
   const ComparedStoreFiles files{context.workspace.unique_path("ours"), context.workspace.unique_path("naive")};
-  store.create(files.ours);
-  NaiveLoop::create(files.naive);
+  store.create(files.waybill_file);
+  NaiveLoop::create(files.baseline_file);
   const NaiveOptions options{context.full_sync, false};
   const DiskCostPerEvent ours =
-      measure_disk_cost([&] { return std::make_unique<WaybillLoop>(store.open(files.ours)); }, batches, batch);
+      measure_disk_cost([&] { return std::make_unique<WaybillLoop>(store.open(files.waybill_file)); }, batches, batch);
   const DiskCostPerEvent naive =
-      measure_disk_cost([&] { return std::make_unique<NaiveLoop>(files.naive, options); }, batches, batch);
-  remove_database(files.ours);
-  remove_database(files.naive);
+      measure_disk_cost([&] { return std::make_unique<NaiveLoop>(files.baseline_file, options); }, batches, batch);
+  remove_database(files.waybill_file);
+  remove_database(files.baseline_file);
   const auto add = [&](const std::string& what, const char* unit, double DiskCostPerEvent::*figure) -> Measurement& {
     const std::string title = what + ", whole life, batch " + std::to_string(batch) + mode;
-    Measurement& line = context.add({"wear", title, unit, ours.*figure});
+    Measurement& line = context.add_measurement({"wear", title, unit, ours.*figure});
     line.set_baseline_cost(naive.*figure, "naive");
     return line;
   };

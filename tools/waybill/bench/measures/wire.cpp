@@ -91,15 +91,16 @@ TcpTraffic traffic_to(Context& context, const Url& url, std::size_t count) {
 struct WireCase {
   std::string title;
   std::string baseline_label;
-  std::size_t readings{kSensorReadingCount};
+  std::size_t event_count{kSensorReadingCount};
   std::optional<Goal> goal{};
 };
 
 void report_bytes_on_wire(Context& context, const WireCase& one, const TcpTraffic& lean, const TcpTraffic& plain) {
   const auto each = [&](std::uint64_t amount) {
-    return static_cast<double>(amount) / static_cast<double>(one.readings);
+    return static_cast<double>(amount) / static_cast<double>(one.event_count);
   };
-  Measurement& line = context.add({"wire", one.title, "B/event", each(lean.sent + lean.received), one.goal});
+  Measurement& line =
+      context.add_measurement({"wire", one.title, "B/event", each(lean.sent + lean.received), one.goal});
   line.set_baseline_cost(each(plain.sent + plain.received), one.baseline_label);
   line.note = formatted("against %s; %.1f B sent, %.1f B received; on top come the TCP/IP headers of %.2f packets",
                         one.baseline_label.c_str(), each(lean.sent), each(lean.received), each(lean.packets));
@@ -124,8 +125,8 @@ TcpTraffic traffic_to_serve(Context& context, const std::string& options, std::s
 }
 
 void measure_http_wire(Context& context, const WireCase& one, const std::string& options) {
-  const TcpTraffic lean = traffic_to_serve(context, options + "&compression=gzip", one.readings);
-  report_bytes_on_wire(context, one, lean, traffic_to_serve(context, options, one.readings));
+  const TcpTraffic lean = traffic_to_serve(context, options + "&compression=gzip", one.event_count);
+  report_bytes_on_wire(context, one, lean, traffic_to_serve(context, options, one.event_count));
 }
 #endif
 
@@ -154,9 +155,9 @@ void measure_bytes_on_wire(Context& context) {
 #endif
   for (const std::string& url : context.options.brokers) measure_broker_wire(context, Url::parse(url));
   if (context.options.brokers.empty())
-    context.add({.name = "wire",
-                 .title = "10 B readings to a broker",
-                 .note = "not measured: it needs --only wire --broker URL"});
+    context.add_measurement({.benchmark_name = "wire",
+                             .title = "10 B readings to a broker",
+                             .note = "not measured: it needs --only wire --broker URL"});
 }
 
 }  // namespace waybill::bench

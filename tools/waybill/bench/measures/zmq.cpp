@@ -27,19 +27,20 @@ struct FanOutState {
   std::array<std::atomic<bool>, kMaxSubscribers> ready{};
   std::array<std::atomic<std::uint64_t>, kMaxSubscribers> received{};
   std::array<std::atomic<std::uint64_t>, kMaxSubscribers> replayed{};
-  std::array<std::atomic<std::int64_t>, kMaxLatencySamples> received_at{};
+  std::array<std::atomic<std::int64_t>, kMaxLatencySamples> received_at_ns{};
 };
 
 /// A publisher's endpoints, in the workspace.
 struct PublisherEndpoints {
   explicit PublisherEndpoints(Context& context)
-      : pub_socket_path(context.workspace.unique_path("pub")), replay(context.workspace.unique_path("replay")) {}
+      : pub_socket_path(context.workspace.unique_path("pub")),
+        replay_socket_path(context.workspace.unique_path("replay")) {}
 
-  [[nodiscard]] std::unique_ptr<ITransport> publish(const BenchStoreFactory& store,
-                                                    const std::filesystem::path& file) const {
+  [[nodiscard]] std::unique_ptr<ITransport> open_publisher(const BenchStoreFactory& store,
+                                                           const std::filesystem::path& file) const {
     ZmqPubOptions options;
     options.endpoint = "ipc://" + pub_socket_path.string();
-    options.replay = "ipc://" + replay.string();
+    options.replay = "ipc://" + replay_socket_path.string();
     options.open_store = [store, file] { return store.open(file); };
     return make_zmq_pub_transport(std::move(options));
   }
@@ -50,7 +51,7 @@ struct PublisherEndpoints {
     SubscriberCallbacks callbacks;
     callbacks.event = [&shared, number](const ReceivedEvent& event) {
       const std::uint64_t index = sample_number_of(event.event_no) - kFirstSampleNumber;
-      if (index < kMaxLatencySamples) shared.received_at[index] = monotonic_ns();
+      if (index < kMaxLatencySamples) shared.received_at_ns[index] = monotonic_ns();
       if (event.replayed) ++shared.replayed[number];
       ++shared.received[number];
     };
@@ -62,7 +63,7 @@ struct PublisherEndpoints {
   }
 
   std::filesystem::path pub_socket_path;
-  std::filesystem::path replay;
+  std::filesystem::path replay_socket_path;
 };
 
 std::filesystem::path copy_of_store_file(Context& context, const std::filesystem::path& file) {
@@ -87,7 +88,7 @@ double drain_to_subscribers(Context& context, const std::filesystem::path& full,
   std::vector<std::unique_ptr<ChildProcess>> children;  // They must be forked before there is a ZeroMQ context.
   for (std::size_t number = 0; number < subscribers; ++number)
     children.push_back(std::make_unique<ChildProcess>([&, number] { endpoints.subscribe(*shared, number, false); }));
-  auto transport = endpoints.publish(context.store, file);
+  auto transport = endpoints.open_publisher(context.store, file);
   for (std::size_t number = 0; number < subscribers; ++number)
     children[number]->wait_until([&] { return shared->ready[number].load(); }, kChildTimeout, "a subscriber was there");
   // The relay destroys its transport, but this one must stay open until the subscribers have everything.
@@ -120,10 +121,10 @@ void compare_drains(Context& context, const std::filesystem::path& full, std::si
     ours.push_back(drain_to_subscribers(context, full, subscribers, events, replayed));
   }
   const std::uint64_t percent_replayed = 100 * replayed / (events * subscribers * context.rounds);
-  context.add(compare_rates("zmq", "a relay with the preset to zmq+pub, " + counted(subscribers, "subscriber"), ours,
-                            nobody, "a relay to a transport that takes everything",
-                            at_least(subscribers == 1 ? 0.9 : 0.8),
-                            std::to_string(percent_replayed) + " % came by replay"));
+  context.add_measurement(
+      compare_rates("zmq", "a relay with the preset to zmq+pub, " + counted(subscribers, "subscriber"), ours, nobody,
+                    "a relay to a transport that takes everything", at_least(subscribers == 1 ? 0.9 : 0.8),
+                    std::to_string(percent_replayed) + " % came by replay"));
 }
 
 double replay_rate(Context& context, const std::filesystem::path& full, std::uint64_t events) {
@@ -132,7 +133,7 @@ double replay_rate(Context& context, const std::filesystem::path& full, std::uin
   const PublisherEndpoints endpoints(context);
   ProcessShared<FanOutState> shared;
   const ChildProcess child([&] { endpoints.subscribe(*shared, 0, true); });
-  const auto transport = endpoints.publish(context.store, file);
+  const auto transport = endpoints.open_publisher(context.store, file);
   child.wait_until([&] { return shared->received[0] > 0; }, kChildTimeout, "the replay had begun");
   const std::uint64_t first = shared->received[0];
   const auto start = steady_clock::now();
@@ -150,14 +151,14 @@ void run_relay(const Context& context, const PublisherEndpoints& endpoints, cons
   RelayRunner runner([&] { return context.store.open(file); },
                      [&](std::size_t) {
                        std::vector<Route> routes;
-                       routes.push_back(route_to(endpoints.publish(context.store, file)));
+                       routes.push_back(route_to(endpoints.open_publisher(context.store, file)));
                        return routes;
                      },
                      options, telemetry);
   static_cast<void>(runner.run());
 }
 
-std::vector<double> latencies(Context& context, const std::filesystem::path& file) {
+std::vector<double> delivery_latencies_ms(Context& context, const std::filesystem::path& file) {
   const PublisherEndpoints endpoints(context);
   ProcessShared<FanOutState> shared;
   const ChildProcess relay([&] { run_relay(context, endpoints, file); });
@@ -169,14 +170,14 @@ std::vector<double> latencies(Context& context, const std::filesystem::path& fil
   reader.wait_until([&] { return shared->received[0] >= count; }, kChildTimeout, "it had every event");
   std::vector<double> milliseconds;
   for (std::size_t i = 0; i < count; ++i)
-    milliseconds.push_back(std::max(0.0, static_cast<double>(shared->received_at[i] - committed_at[i]) / 1e6));
+    milliseconds.push_back(std::max(0.0, static_cast<double>(shared->received_at_ns[i] - committed_at[i]) / 1e6));
   return milliseconds;
 }
 
 }  // namespace
 
 void measure_zmq(Context& context) {
-  const std::uint64_t events = context.sizes.drain / 10;
+  const std::uint64_t events = context.sizes.drain_events / 10;
   const std::filesystem::path full = context.workspace.unique_path("zmq");
   context.store.create_with_preset(full);
   fill(full, {RowKind::pending, 1, events});
@@ -189,20 +190,20 @@ void measure_zmq(Context& context) {
   }
   remove_database(full);
   const std::vector<double> goal(rates.size(), 50'000);
-  context.add(
+  context.add_measurement(
       compare_rates("zmq", "replay of " + std::to_string(events) + " events", rates, goal, "the goal", at_least(1)));
 }
 
 void measure_zmq_latency(Context& context) {
   const std::filesystem::path file = context.new_store("zmq-latency");
-  const std::vector<double> milliseconds = latencies(context, file);
+  const std::vector<double> milliseconds = delivery_latencies_ms(context, file);
   remove_database(file);
   const double p99 = percentile(milliseconds, 0.99);
-  Measurement& line =
-      context.add({"zmq-latency", "commit in another process to subscriber, p50", "ms", median(milliseconds)});
+  Measurement& line = context.add_measurement(
+      {"zmq-latency", "commit in another process to subscriber, p50", "ms", median(milliseconds)});
   if (!context.full_sync) line.goal = below(1);
   line.note = formatted("p99 %.2f, max %.2f ms", p99, largest(milliseconds));
-  context.add({"zmq-latency", "the same, p99", "ms", p99, below(5)});
+  context.add_measurement({"zmq-latency", "the same, p99", "ms", p99, below(5)});
 }
 
 }  // namespace waybill::bench

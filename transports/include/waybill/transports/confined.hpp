@@ -33,7 +33,7 @@ class AllowedDestinations {
 
  private:
   std::vector<std::string> globs_;
-  std::vector<Url> patterns_;  ///< Port 0 stands for any port.
+  std::vector<Url> parsed_globs_;  ///< Port 0 stands for any port.
 };
 
 /// Checks the scheme, options, fields and template of a URL without connecting, reading a file or running anything.

@@ -53,7 +53,7 @@ class Window final : public ISource {
   explicit Window(ISource& source) : source_(source) {}
 
   /// Reads until there is a byte at that position; false when the source ends before it.
-  [[nodiscard]] bool has(std::size_t at) { return unconsumed_begin_ + at < buffer_.size() || fill(at); }
+  [[nodiscard]] bool has(std::size_t at) { return unconsumed_begin_ + at < buffer_.size() || read_until_buffered(at); }
   /// Returns the byte at that position, or NUL past the end of the source.
   [[nodiscard]] char peek(std::size_t at) { return has(at) ? buffer_[unconsumed_begin_ + at] : '\0'; }
   /// Returns whether these bytes stand at that position. It consumes nothing.
@@ -78,7 +78,7 @@ class Window final : public ISource {
   [[nodiscard]] bool counts_returns() const noexcept { return line_feeds_seen_ == 0 && carriage_returns_seen_ > 0; }
 
  private:
-  [[nodiscard]] bool fill(std::size_t at);
+  [[nodiscard]] bool read_until_buffered(std::size_t at);
 
   ISource& source_;
   std::string buffer_;

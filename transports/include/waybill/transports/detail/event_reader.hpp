@@ -46,19 +46,19 @@ class EventReader {
 
  private:
   /// Appends a stage, such as decompression, and makes its output the new `decoded_input_`.
-  void read_through(std::unique_ptr<ISource> stage);
+  void add_decoding_stage(std::unique_ptr<ISource> stage);
   [[nodiscard]] std::optional<Record> next_record();
   void check_encoding(const Record& record) const;
   void parse(Record& record, Item& item);
   /// Warns of likely mistakes in a parsed event, and applies ReadOptions::decode_payload.
-  void inspect(Item& item, Warnings& warnings) const;
+  void lint_and_decode_payload(Item& item, Warnings& warnings) const;
 
   ReadOptions options_;
   /// A small gzip file can inflate to gigabytes, so only this much is inflated in search of the next record that fits.
   const std::size_t max_inflated_per_record_{4 * options_.max_record + (16U << 20)};
   std::size_t inflate_bytes_left_{max_inflated_per_record_};
   Window raw_input_;
-  std::vector<std::unique_ptr<ISource>> stages_;
+  std::vector<std::unique_ptr<ISource>> decoding_stages_;
   Window* decoded_input_{&raw_input_};  ///< The output of the last stage.
   std::unique_ptr<IFraming> framing_;
   bool is_plain_json_lines_{true};

@@ -23,15 +23,15 @@ class InputFile final : private ISource {
   [[nodiscard]] std::unique_ptr<EventReader> events(ReadOptions options);
 
  private:
-  struct Close {
+  struct CloseFile {
     void operator()(std::FILE* file) const { std::fclose(file); }
   };
-  using File = std::unique_ptr<std::FILE, Close>;
+  using File = std::unique_ptr<std::FILE, CloseFile>;
 
   [[nodiscard]] std::string_view read() override;
   [[nodiscard]] std::string_view read_descriptor();
   void read_head();
-  void spool();
+  void spool_to_temporary_file();
   void rewind();
 
   File file_;  ///< The file is nullptr for standard input.

@@ -30,22 +30,22 @@ class ReadAhead {
   [[nodiscard]] Item* next();
 
  private:
-  struct Part {
+  struct ItemBatch {
     std::vector<Item> items;
     bool is_last{false};
     std::exception_ptr error;  ///< The error was thrown behind the items.
   };
 
-  void read_part() noexcept;
-  void read_parts_on_request() noexcept;
-  void take_part();
+  void read_batch() noexcept;
+  void read_batches_on_request() noexcept;
+  void take_next_batch();
 
   EventReader& reader_;
-  std::size_t bytes_per_part_;
+  std::size_t bytes_per_batch_;
   std::function<void(Item&)> prepare_item_;
-  Part current_part_;
+  ItemBatch current_batch_;
   std::size_t next_item_index_{0};  ///< The number of current items that next() has returned.
-  Part next_part_;                  ///< The part belongs to the thread while `is_reading_` is set.
+  ItemBatch next_batch_;            ///< The part belongs to the thread while `is_reading_` is set.
   std::mutex mutex_;                ///< It guards the two flags.
   std::condition_variable changed_;
   bool is_reading_{false};

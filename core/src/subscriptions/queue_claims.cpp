@@ -1,0 +1,329 @@
+// The part of DeliveryQueue that chooses the next deliveries of one subscription. A "queued" delivery becomes "held",
+// with a due time, if it fails or must wait. A "follower" is a delivery behind an earlier one of the same aggregate.
+// The "gate" is the flow control of the subscription's endpoints, which limits how many deliveries may begin.
+
+#include <algorithm>
+
+#include "fan_out.hpp"
+#include "queue.hpp"
+#include "waybill/byte_budget.hpp"
+
+namespace waybill::subscribed {
+namespace {
+
+/// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
+/// those of other endpoints.
+constexpr std::size_t kMaxDueWaitingForGate = 100;
+
+/// Returns whether the gate lets the delivery go, and counts it if so.
+bool try_take_quota(EndpointQuota& quota, const HeldDelivery& row, const Event& event) {
+  quota.ask_for_retries(is_retry(row));
+  if (!quota.allows(event)) return false;
+  quota.take();
+  return true;
+}
+
+/// Adds the event to the claim, with the state of this delivery in place of its own.
+void add_to_claim(ClaimedDeliveries& claim, Id subscription, const Event& stored, HeldDelivery row, bool held,
+                  std::int32_t attempts) {
+  DeliveryState state;
+  state.publish_status = Status::in_progress;
+  state.retry_count = row.attempts;
+  state.max_retry_count = attempts;
+  state.last_publish_time = claim.time;
+  if (!row.reason.empty()) state.fail_reason = row.reason;
+  if (is_retry(row)) state.next_retry_time = row.due;
+  // The owner's name lets a broker tell a repeated attempt from another subscription's copy and from a replay.
+  state.locked_by =
+      "subscription " + std::to_string(subscription) + '-' + std::to_string(row.queued.time_since_epoch().count());
+  static_cast<DeliveryState&>(claim.events.emplace_back(stored)) = std::move(state);
+  claim.rows.push_back(std::move(row));
+  claim.is_held.push_back(held);
+}
+
+}  // namespace
+
+std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_bytes) {
+  constexpr std::size_t kAtOnce = 500;
+  std::vector<const Event*> found;
+  found.reserve(ids.size());
+  for (ByteBudget budget(most_bytes); found.size() < ids.size() && !budget.spent();) {
+    const auto known = events_.find(ids[found.size()]);
+    if (known != events_.end()) {
+      const std::optional<Event>& event = known->second;
+      found.push_back(event ? &*event : nullptr);
+      if (event) budget.take(*event);
+      continue;
+    }
+    Ids asked;
+    for (std::size_t at = found.size(); at < ids.size() && asked.size() < kAtOnce; ++at)
+      if (!events_.contains(ids[at])) asked.push_back(ids[at]);
+    load(asked, most_bytes);
+  }
+  return found;
+}
+
+void EventCache::load(const Ids& ids, std::size_t most_bytes) {
+  EventFilter filter;
+  filter.ids = ids;
+  const Page page{ids.size(), false, std::nullopt, read_mode_ == ReadMode::offered_events_with_payloads, most_bytes};
+  std::vector<Event> events = tables_.events(filter, page);
+  if (!is_full(page, events))  // In a full page, a missing event may exist and just not have fitted.
+    for (const Id id : ids) events_.try_emplace(id);
+  const FanOutRecords marks =
+      read_mode_ == ReadMode::events ? FanOutRecords{} : read_fan_out_records(tables_, event_ids_of(events));
+  for (Event& event : events) {
+    const auto mark = marks.find(event.id);
+    std::optional<Event>& kept = events_[event.id];
+    if (read_mode_ == ReadMode::events ||
+        (mark != marks.end() && is_offered(mark->second, event, tables_.has_fixed_create_time())))
+      kept = std::move(event);
+  }
+}
+
+// Makes queued followers held. The first of each aggregate is due, and claims skip it until its predecessor has ended.
+void DeliveryQueue::hold_followers(std::vector<HeldDelivery> rows) {
+  std::unordered_set<Id> aggregates;
+  for (HeldDelivery& row : rows) {
+    if (aggregates.insert(row.aggregate).second) row.due = txn_.now;
+    row.changed = txn_.now;
+  }
+  hold(rows, event_ids_of_rows(rows));
+}
+
+// Returns each due delivery together with the later ones of its aggregate. A delivery that is due although an earlier
+// one still waits was freed or revived, and is put behind that one again.
+std::vector<HeldDelivery> DeliveryQueue::due_with_followers(const ClaimRequest& request,
+                                                            const std::vector<HeldDelivery>& due, std::size_t most) {
+  std::vector<HeldDelivery> taken;
+  std::vector<HeldDelivery> demoted;
+  std::unordered_map<Id, std::optional<Id>> waits_from;  // For each aggregate, its first event that can't go yet.
+  std::set<Id> aggregates;
+  for (const HeldDelivery& one : due) aggregates.insert(one.aggregate);
+  for (const HeldDelivery& one : due) {
+    const auto [blocker, is_first] = waits_from.try_emplace(one.aggregate);
+    // Share the batch among the aggregates, or a long run behind a delivery that fails again would waste it.
+    const std::size_t longest =
+        std::max<std::size_t>(1, (most - taken.size()) / (aggregates.size() + 1 - waits_from.size()));
+    for (HeldDelivery& row : is_first ? tables_.held_of(subscription_id_, one.aggregate, request.dead_head, longest)
+                                      : std::vector<HeldDelivery>{}) {
+      if (row.due > txn_.now && !waits_for_predecessor(row)) {  // The delivery waits for its time, or is dead.
+        blocker->second = row.event;
+        break;
+      }
+      taken.push_back(std::move(row));
+    }
+    if (tables_.is_before(blocker->second.value_or(one.event), one.event))
+      demoted.emplace_back(one).due = HeldDelivery::kNever;
+  }
+  hold(demoted, {});
+  return taken;
+}
+
+/// Returns the first held delivery of each of these aggregates that has one.
+std::unordered_map<Id, Id> DeliveryQueue::blocker_by_aggregate(const ClaimRequest& request,
+                                                               const std::vector<HeldDelivery>& rows) {
+  std::unordered_map<Id, Id> first;
+  if (rows.empty()) return first;
+  std::set<Id> aggregates;
+  for (const HeldDelivery& row : rows) aggregates.insert(row.aggregate);
+  for (const Id aggregate : tables_.held_aggregates(subscription_id_, Ids(aggregates.begin(), aggregates.end())))
+    for (const HeldDelivery& row : tables_.held_of(subscription_id_, aggregate, request.dead_head, 1))
+      first.emplace(aggregate, row.event);
+  return first;
+}
+
+/// Returns the held deliveries that are due, without those that exceed the gate's limits. These stay due, so that the
+/// end of the trouble releases them without a write.
+std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest& request,
+                                                             const InFlightDeliveries& under_way, std::size_t most,
+                                                             const Postponement& postponement,
+                                                             ClaimedDeliveries& claim) {
+  EndpointQuota quota(request.routes);
+  if (!quota.limits()) return under_way.read_due_deliveries(tables_, subscription_id_, txn_.now, most);
+  std::vector<HeldDelivery> rows =
+      under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, most + 2 * kMaxDueWaitingForGate);
+  const auto later =
+      std::find_if(rows.begin(), rows.end(), [&](const HeldDelivery& row) { return row.due > txn_.now; });
+  // While the gate holds all retries, its next round wakes the relay, and one more that falls due need not.
+  const auto& retries = request.routes.front().retries;
+  const bool holds_retries = retries && retries->all == 0;
+  if (later != rows.end())
+    claim.next_due = std::find_if(later, rows.end() - 1, [&](const HeldDelivery& row) {
+                       return !holds_retries || !is_retry(row);
+                     })->due;
+  rows.erase(later, rows.end());
+  // The events are needed only for limits on single endpoints. Otherwise the blank event `any` stands in for all.
+  EventCache without_payloads(tables_, EventCache::ReadMode::events);
+  const std::vector<const Event*> events =
+      postponement ? without_payloads.read(event_ids_of_rows(rows), 0) : std::vector<const Event*>(rows.size());
+  const Event any;
+  std::vector<HeldDelivery> due;
+  std::vector<HeldDelivery> postponed;
+  for (std::size_t at = 0; at < rows.size() && due.size() < most; ++at) {
+    HeldDelivery& row = rows[at];
+    if (try_take_quota(quota, row, events[at] != nullptr ? *events[at] : any)) {
+      due.push_back(std::move(row));
+      continue;
+    }
+    if (++claim.refused_by_gate <= kMaxDueWaitingForGate || events[at] == nullptr) continue;
+    if (const std::optional<Timestamp> until = postponement(*events[at])) {
+      row.due = *until;
+      row.changed = txn_.now;
+      postponed.push_back(std::move(row));
+    }
+  }
+  hold(postponed, {});
+  claim.may_have_more = claim.may_have_more || !postponed.empty();
+  return due;
+}
+
+std::int32_t DeliveryQueue::policy_attempt_limit() {
+  const SubscriptionProgress* progress = txn_.progress(subscription_id_);
+  return progress != nullptr ? progress->policy_attempt_limit : 0;
+}
+
+DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest& request, const ClaimRound& turn,
+                                                             InFlightDeliveries& under_way, Tables::Front stored) {
+  apply_ordering_change(request, stored);
+  const bool ordered = request.ordering == Ordering::aggregate;
+  const Timestamp now = txn_.now;
+  InFlightDeliveries::QueueFront front = under_way.claimable_front(tables_, std::move(stored.queued), request.limit);
+  CandidateSet choice{.claim = {.time = now},
+                      .has_held_deliveries = stored.first_due || !front.followers_to_hold.empty()};
+  ClaimedDeliveries& claim = choice.claim;
+  claim.has_deferred_deliveries = !front.followers_to_hold.empty();
+  hold_followers(std::move(front.followers_to_hold));
+  std::vector<Tables::Queued>& queued = front.queued;
+  std::vector<HeldDelivery> due;
+  if (const Timestamp first = stored.first_due.value_or(HeldDelivery::kNever); first <= now)
+    // The first may be in flight; find one that is not.
+    due = under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, 1);
+  else if (first != HeldDelivery::kNever)
+    claim.next_due = first;
+  if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
+  claim.may_have_more = front.has_more;
+  if (!due.empty()) {
+    const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn.number);
+    const std::size_t most =
+        std::max(std::min(shares.retries + shares.scheduled, request.limit), request.limit - queued.size());
+    due = read_due_deliveries(request, under_way, most, turn.postponement, claim);
+    // If the read of the queue ended short of its end, a held delivery beyond that may follow an unseen queued one.
+    const bool is_hidden = ordered && front.last_read_id && queued.size() < request.limit;
+    const auto is_unseen = [&](const HeldDelivery& row) { return tables_.is_before(*front.last_read_id, row.event); };
+    if (is_hidden) std::erase_if(due, is_unseen);
+    claim.may_have_more = claim.may_have_more || !due.empty() || (!is_hidden && claim.refused_by_gate == 0);
+    if (ordered) due = due_with_followers(request, due, most);
+    if (is_hidden) std::erase_if(due, is_unseen);
+    if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
+  }
+
+  std::vector<Candidate>& candidates = choice.candidates;
+  candidates.reserve(due.size() + queued.size());
+  for (HeldDelivery& row : due) candidates.push_back({std::move(row), true});
+  for (const Tables::Queued& one : queued)
+    candidates.push_back({{.event = one.event, .queued = one.since, .changed = now}, false});
+  if (!due.empty())
+    std::sort(candidates.begin(), candidates.end(),
+              [&](const auto& a, const auto& b) { return tables_.is_before(a.row.event, b.row.event); });
+  // With ordering the earliest must be kept, since a held delivery may follow a queued one.
+  candidates.resize(std::min(candidates.size(), request.limit));
+  return choice;
+}
+
+/// Reads the events of the first candidates, until the claim's bytes are reached or an event has changed.
+std::vector<const Event*> DeliveryQueue::read_candidate_events(std::vector<Candidate>& candidates,
+                                                               const ClaimRequest& request, EventCache& cache) {
+  Ids ids;
+  ids.reserve(candidates.size());
+  for (const Candidate& one : candidates) ids.push_back(one.row.event);
+  std::vector<const Event*> events = cache.read(ids, request.max_bytes);
+  Ids changed;
+  Ids withdrawn;
+  std::size_t unchanged = events.size();
+  for (std::size_t at = 0; at < events.size(); ++at) {
+    if (!is_gone_or_withdrawn(events[at], candidates[at].row)) {
+      candidates[at].row.aggregate = aggregate_key(*events[at]);
+      continue;
+    }
+    (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
+    unchanged = std::min(unchanged, at);
+  }
+  has_written_ = has_written_ || !changed.empty();
+  enqueue_changed(txn_, std::move(changed));
+  withdraw(withdrawn);
+  events.resize(unchanged);
+  return events;
+}
+
+ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& request,
+                                       const Subscription& subscription, EventCache& cache, std::size_t most,
+                                       InFlightDeliveries& under_way) {
+  const std::int32_t attempts = policy_attempt_limit();
+  const bool ordered = request.ordering == Ordering::aggregate;
+  ClaimedDeliveries claim = std::move(choice.claim);
+  std::vector<Candidate>& candidates = choice.candidates;
+  const std::vector<const Event*> events = read_candidate_events(candidates, request, cache);
+  if (const SubscriptionProgress* progress = txn_.progress(subscription_id_))
+    claim.given_up_count_at_claim = progress->given_up_count();
+  // With ordering, a queued candidate must not overtake a held delivery of its aggregate, so look those up.
+  std::vector<HeldDelivery> fresh;
+  for (std::size_t at = 0; ordered && choice.has_held_deliveries && at < events.size(); ++at)
+    if (!candidates[at].is_held) fresh.push_back(candidates[at].row);
+  const std::unordered_map<Id, Id> first_held = blocker_by_aggregate(request, fresh);
+  // Take each candidate, or else add its held row to `waiting`, and its id to `leaving` if it was queued until now.
+  std::vector<HeldDelivery> waiting;
+  Ids leaving;
+  std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
+  EndpointQuota quota(request.routes);
+  std::size_t refused = 0;
+  claim.events.reserve(events.size());
+  for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
+    Candidate& one = candidates[at];
+    if (under_way.must_wait(one.row)) continue;
+    const auto blocker = one.is_held ? first_held.end() : first_held.find(one.row.aggregate);
+    const bool behind = stopped.contains(one.row.aggregate) ||
+                        (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));
+    const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
+    if (!behind && !scheduled && try_take_quota(quota, one.row, *events[at])) {
+      add_to_claim(claim, subscription_id_, *events[at], std::move(one.row), one.is_held,
+                   attempt_limit(subscription, *events[at], attempts));
+      continue;
+    }
+    if (ordered) stopped.insert(one.row.aggregate);
+    refused += behind || scheduled ? 0 : 1;
+    if (one.is_held && (behind ? waits_for_predecessor(one.row) : !scheduled)) continue;  // Its row is right as it is.
+    one.row.due = behind ? HeldDelivery::kNever : scheduled.value_or(txn_.now);
+    if (!behind && scheduled) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
+    if (!one.is_held) leaving.push_back(one.row.event);
+    waiting.push_back(std::move(one.row));
+  }
+  hold(waiting, leaving);
+  claim.has_deferred_deliveries = claim.has_deferred_deliveries || !waiting.empty();
+  // If the gate has let nothing through and no row has changed, the next claim would end the same way.
+  const bool waits_for_gate = refused > 0 && claim.events.empty() && !has_written_;
+  claim.may_have_more = !waits_for_gate && (claim.may_have_more || claim.events.size() < candidates.size());
+  claim.refused_by_gate += waits_for_gate ? refused : 0;
+  return claim;
+}
+
+ClaimedDeliveries DeliveryQueue::rebuild_claim(const Ids& batch, const Subscription& subscription) {
+  std::unordered_map<Id, Candidate> unfinished;
+  for (const Tables::Queued& one : queued_among(tables_, subscription_id_, batch))
+    unfinished[one.event] = {{.event = one.event, .queued = one.since}, false};
+  for (const HeldDelivery& row : tables_.held_among(subscription_id_, batch)) unfinished[row.event] = {row, true};
+  ClaimedDeliveries claim{.time = txn_.now};
+  if (const SubscriptionProgress* progress = txn_.progress(subscription_id_))
+    claim.given_up_count_at_claim = progress->given_up_count();
+  EventCache cache(tables_, EventCache::ReadMode::events);
+  for (const Event* event : cache.read(batch, 0)) {
+    const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
+    if (one == unfinished.end()) continue;
+    one->second.row.aggregate = aggregate_key(*event);
+    add_to_claim(claim, subscription_id_, *event, one->second.row, one->second.is_held,
+                 attempt_limit(subscription, *event, policy_attempt_limit()));
+  }
+  return claim;
+}
+
+}  // namespace waybill::subscribed
