@@ -10,8 +10,8 @@
 
 namespace waybill::backends {
 
-/// Selects the rows that a query sees. The `listed` views have only rows with an id. `one` and `archived` take an event
-/// number as their parameter, and `by_row_key` takes a key.
+/// Selects the rows that a query sees. The `listed` views have only rows with an id. `by_event_no` and `archived` take
+/// an event number as their parameter, and `by_row_key` takes a key.
 enum class View { all, unfinished, listed, listed_unfinished, by_event_no, archived, by_row_key };
 
 struct KeyBounds;

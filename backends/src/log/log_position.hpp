@@ -31,8 +31,7 @@ struct TableShape {
 
 /// The value in LogPosition::skip_floors while no row has shown where a table's skipped rows end.
 inline constexpr std::uint64_t kUnknownFloor = UINT64_MAX;
-/// The value in LogPosition::unverified_tables for a table that the operator has asked for, and that needs no
-/// verification.
+/// In LogPosition::unverified_tables, marks a table that the operator has asked for, and that needs no verification.
 inline constexpr std::uint64_t kNeedsNoVerification = 0;
 
 [[nodiscard]] inline std::uint64_t microseconds_of(Timestamp time) {
@@ -136,8 +135,7 @@ struct LogPosition {
   /// PostgreSQL: the children that were tables of their own before, by OID, with the transactions that attached them.
   std::map<std::string, std::uint64_t> attach_xid_by_child{};
 
-  // PostgreSQL: the tables that lag behind `log_coordinate`, each with the LSN from which its logged rows are still to
-  // be read.
+  // PostgreSQL: the tables that lag behind `log_coordinate`, each with the LSN from which its logged rows are unread.
   std::map<std::string, std::uint64_t> deferred_table_lsns{};  ///< These wait for a table read, or for the operator.
   std::map<std::string, std::uint64_t> resumed_table_lsns{};   ///< For these, the log is being read a second time.
 

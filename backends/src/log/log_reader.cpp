@@ -313,7 +313,7 @@ void LogReader::set_current_transaction(const std::string& transaction, Timestam
 
 bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::string_view flaw) {
   if (!should_emit_row(table, values)) return false;
-  // Already read.
+  // Skip a row that was already read.
   if (++row_ordinal_ <= position_.transaction_rows_read && position_.last_transaction == transaction_) return false;
   if (commit_time_ < position_.seek_time || (flaw.empty() && !table.is_event(values))) return false;
   position_.seek_time = {};

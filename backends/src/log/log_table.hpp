@@ -51,7 +51,7 @@ struct MappedRow {
   std::optional<Timestamp> due_at{};
   std::optional<Timestamp> created_at{};  ///< The row's own create_time, if it has one.
   bool is_numbered_by_key{false};         ///< The number is made of the key, or is a column of integers.
-  bool is_in_assumed_zone{false};         ///< `created` has no time zone, and the user has not configured one.
+  bool is_in_assumed_zone{false};         ///< `created_at` has no time zone, and the user has not configured one.
 };
 
 /// The definition and the mapping of one followed table, as they were when this object was made. Confined to the thread

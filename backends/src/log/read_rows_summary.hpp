@@ -107,7 +107,7 @@ class ReadRowsSummary {
   std::vector<Range> ranges_;
 };
 
-/// Compares a table with the summary. Call count() for every row first; may_be_missed() then tells which rows to send.
+/// Compares a table with the summary. After add_row() for every row, may_be_missed() tells which rows to send.
 class ReadRowsSummary::Comparison {
  public:
   explicit Comparison(ReadRowsSummary seen)

@@ -4,8 +4,7 @@
 // Each table is read by one sorted query, whose rows are streamed. To fill a gap, the missed rows must be told from
 // those that were sent before. If the server can do that, ReadOptions::gap_condition selects them. Otherwise the tables
 // are read twice. The first pass (is_comparing_) adds up a checksum for each range of rows, and compares it with the
-// summary of all rows that were read, LogPosition::rows_read_summary. The second pass sends the rows of the ranges that
-// differ.
+// summary of all rows that were read, LogPosition::rows_read_summary. The second pass sends the ranges that differ.
 //
 // A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
 // whose MappedRow::order_value is below it are not sent when a gap is filled.

@@ -36,8 +36,8 @@ class TableRead {
   };
   using RowConsumer = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
-  /// After the comparing pass, the ranges that differ are emptied in `position.seen`, because their rows are counted
-  /// again as they are passed on.
+  /// After the comparing pass, the ranges that differ are emptied in `position.rows_read_summary`, because their rows
+  /// are counted again as they are passed on.
   TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, ReadOptions choice);
   ~TableRead();
   TableRead(const TableRead&) = delete;

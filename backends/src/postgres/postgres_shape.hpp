@@ -8,8 +8,7 @@
 namespace waybill::postgres {
 
 [[nodiscard]] const backends::DriftCheckRules& shape_rules();
-/// Implements InitRun::DialectSteps::mend, within a transaction. The server refuses a change that would truncate a
-/// value.
+/// Implements InitRun::DialectSteps::mend in a transaction. The server refuses a change that would truncate a value.
 void repair_table(Statements& statements, const backends::TableDrift& drift);
 /// Throws StorageError `schema` if biz_outbox_event has a column whose values would be read as something else.
 void require_readable_columns(Statements& statements);

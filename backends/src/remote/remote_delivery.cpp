@@ -8,7 +8,8 @@
 //
 // Statements are looked up by name in sql/DIALECT/queries. The functions also maintain the store's "change tokens"
 // (remote_watch.hpp): hashes of the first claimable events, which an idle relay polls to learn whether another claim is
-// worthwhile. Resetting them makes the next wait end at once, and setting `due` to 0 makes it end if any event is due.
+// worthwhile. Resetting them makes the next wait end at once, and setting `due_events_hash` to 0 makes it end if any
+// event is due.
 
 #include <algorithm>
 #include <array>
@@ -356,7 +357,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   }
 }
 
-// The scanner gets a on_event_settled() for each event, because the next one of its aggregate may now be claimable
+// The scanner's on_event_settled() is called for each event, because the next one of its aggregate may now be claimable
 // although the scanner's cursor has passed it.
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};

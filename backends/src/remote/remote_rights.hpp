@@ -22,8 +22,8 @@ struct MissingPrivileges {
 /// privileges on each, so that no new statement makes the list wrong.
 [[nodiscard]] std::vector<RequiredPrivileges> privileges_on_own_tables(backends::Table& table);
 
-/// Returns the finding `privileges`, and `more-rights` for what only some uses need on a table of the application's.
-/// A check that fails is a finding too.
+/// Returns the finding `rights`, and `more-rights` for what only some uses need on a table of the application's. A
+/// check that fails is a finding too.
 [[nodiscard]] std::vector<Finding> privilege_findings(
     backends::Table& table, const std::function<std::string()>& account,
     const std::function<MissingPrivileges(const RequiredPrivileges&)>& lacking_of);

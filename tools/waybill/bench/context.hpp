@@ -17,9 +17,9 @@
 
 namespace waybill::bench {
 
-/// The numbers of events, rows and seconds that the benchmarks use. `finished_rows` to `not_yet_due_rows` are the rows
-/// of each RowKind in a table with a long history. `blocked_aggregates` counts the aggregates whose first event has
-/// failed, and `events_behind_head` the later events that wait behind it.
+/// The numbers of events, rows and seconds that the benchmarks use. The `*_rows` fields count the rows of each RowKind
+/// in a table with a long history. An aggregate is "blocked" if its first event, the "head", has failed, so that the
+/// later ones wait behind it.
 struct WorkloadSizes {
   std::size_t turns_per_round{10};  ///< The turns that each side gets in a round.
   std::size_t append_1_events{200};
@@ -29,7 +29,7 @@ struct WorkloadSizes {
   std::uint64_t pending_rows{1'000'000};
   std::uint64_t dead_rows{100'000};
   std::uint64_t not_yet_due_rows{100'000};
-  std::size_t claims_per_round{20};  ///< Per round.
+  std::size_t claims_per_round{20};
   std::size_t blocked_aggregates{10'000};
   std::size_t events_behind_head{50};  ///< Per blocked aggregate.
   std::size_t unblocked_events{50'000};

@@ -27,7 +27,7 @@ struct Goal {
 struct Measurement {
   std::string benchmark_name;  ///< The measure that the line belongs to, as --only names it.
   std::string title;
-  std::string unit{};  ///< The unit of `ours` and `other`.
+  std::string unit{};  ///< The unit of `waybill_value` and `baseline_value`.
   std::optional<double> waybill_value{};
   std::optional<Goal> goal{};
   std::string note{};                      ///< The table prints it below the line.
@@ -37,7 +37,7 @@ struct Measurement {
   std::vector<std::pair<std::string, double>> details{};  ///< Only JSON shows them. Each key includes its unit.
 
   [[nodiscard]] bool is_goal_reached() const;
-  /// Sets the baseline and the ratio for a figure of which less is better. `ours` must be set.
+  /// Sets the baseline and the ratio for a figure of which less is better. `waybill_value` must be set.
   void set_baseline_cost(double baseline, std::string baseline_is);
 };
 

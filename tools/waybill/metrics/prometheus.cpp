@@ -28,8 +28,7 @@ struct MetricDescription {
   std::string_view name;
   std::string_view help;
   ZeroInitialization zero_initialization{ZeroInitialization::at_start};
-  /// If it is set, the counter is also added to waybill_route_failures_total, with this value of the label
-  /// `failure_kind`.
+  /// If it is set, the counter is also added to waybill_route_failures_total, with this value of the label `kind`.
   std::string_view failure_kind{};
 };
 

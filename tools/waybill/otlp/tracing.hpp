@@ -10,7 +10,7 @@
 
 namespace waybill::otlp {
 
-/// Contacts nobody before its start(). Throws ConfigError.
+/// Contacts nobody before its start_exporting(). Throws ConfigError.
 [[nodiscard]] std::unique_ptr<cli::Observer> open_observer(Settings settings, const LogSink& log);
 
 }  // namespace waybill::otlp

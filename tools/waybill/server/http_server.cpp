@@ -3,10 +3,9 @@
 //
 // libmicrohttpd (MHD, "the library") calls on_request() several times for each request, on the server's thread:
 // - With the headers. This creates the IncomingRequest, which lives until on_completed().
-// - With each part of the body. receive_body_chunk() appends it to a spool, a buffer that overflows into a temporary
-// file.
-// - At the end of the body. begin() suspends the connection, and starts the work that will resume it.
-// - After the connection was resumed. take() fetches the response from `IncomingRequest::get_response`, and sends it.
+// - With each part of the body. receive_body_chunk() appends it to a spool, which overflows into a temporary file.
+// - At the end of the body. dispatch_request() suspends the connection, and starts the work that will resume it.
+// - After the connection was resumed. continue_request() sends the result of IncomingRequest::get_response.
 //
 // Each step is reported to the ConnectionLimiter, which closes connections that are overdue or too slow.
 
@@ -61,7 +60,7 @@ struct IncomingRequest {
   bool is_body_wanted{true};  ///< The handler needs the body.
   /// An error found while the body arrives. It is sent after the body, since a client that still writes might miss it.
   std::optional<HttpResponse> refusal;
-  LateAnswer get_response;  ///< Returns the response once the connection is resumed. It is empty until begin().
+  LateAnswer get_response;  ///< Returns the response once the connection is resumed. dispatch_request() sets it.
   bool is_response_spooled{false};
 };
 
@@ -283,7 +282,7 @@ void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void
   auto& impl = *static_cast<Impl*>(self);
   const std::unique_ptr<IncomingRequest> incoming{static_cast<IncomingRequest*>(std::exchange(*state, nullptr))};
   if (incoming != nullptr && incoming->get_response) {
-    impl.suspended_connections.resume_queued_connections();  // The client may have gone before take() was called.
+    impl.suspended_connections.resume_queued_connections();  // The client may have left before being answered.
     impl.unsent_responses.add(-1);
   }
   impl.limiter.enter_phase(slot_of(connection), ConnectionPhase::idle);
@@ -347,8 +346,8 @@ void HttpServer::Impl::receive_body_chunk(IncomingRequest& incoming, std::string
 // handler `options.begin`. Otherwise the blocking handler runs on the thread pool of the request's lane, which is the
 // class of requests that `options.load` puts it in.
 //
-// `resume` may be called at once and from any thread. It is still safe to set `incoming.answer` afterwards, because the
-// library looks at the connection again only on this thread, after this function has returned.
+// `resume` may be called at once and from any thread. It is still safe to set `incoming.get_response` afterwards,
+// because the library looks at the connection again only on this thread, after this function has returned.
 void HttpServer::Impl::dispatch_request(MHD_Connection* connection, IncomingRequest& incoming) {
   limiter.enter_phase(incoming.slot, ConnectionPhase::awaiting_handler);
   unsent_responses.add(1);

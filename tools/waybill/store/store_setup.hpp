@@ -10,8 +10,8 @@ namespace waybill::cli {
 
 constexpr const char* kCreateTablesHelp = "create the tables if the store has none, as `waybill init` does";
 
-/// Creates the tables or brings them up to date. A new SQLite file is for those whose folder it is in: root gives it to
-/// the folder's owner, and the group of a set-group-ID folder may write it if it may write there.
+/// Creates the tables or brings them up to date. If root creates a SQLite file, it is given to the owner of its folder.
+/// In a folder that is set-group-ID, group-writable and not sticky, the new file is made group-writable too.
 [[nodiscard]] std::unique_ptr<IEventRepository> create_store(const Session& session, const Url& url);
 
 /// Implements `--create-tables`. Existing tables are kept: older programs may share them, their indexes were chosen,

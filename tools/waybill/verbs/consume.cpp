@@ -3,7 +3,7 @@
 //
 // Consuming itself is done by run_relay(), as a relay that has sources and no routes. The flags --forget, --remove,
 // --position, --adopt, --seek and --reread each select a one-off action instead. A source is a database's log if its
-// `log` is set, and otherwise a broker. Most actions loop over store_sessions(), which has one Session for each
+// `change_log` is set, and otherwise a broker. Most actions loop over store_sessions(), which has one Session for each
 // [[store]] of the configuration, or else just the command's own.
 
 #include <CLI/CLI.hpp>

@@ -288,7 +288,7 @@ std::string AdoptedTable::write_back_assignments_sql() const {
 
 // Builds all fragments. {source} and {delivery} are the two tables, and {by_status} and {by_key} are index hints.
 // {visible} is the mapping's {filter} together with `deleted` = 0. {order} is the order of registration.
-// {finished_time_sql} is when a finished row last changed, and {redated} is an assignment that corrects that time.
+// {finished_time} is when a finished row last changed, and {redated} is an assignment that corrects that time.
 void AdoptedTable::build_sql_fragments() {
   const Dialect::Traits& traits = dialect_->traits();
   const std::string kept = maps_field("deleted") ? dialect_->literal(mapped_column("deleted"), "0", false) : "";

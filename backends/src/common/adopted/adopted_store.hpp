@@ -166,7 +166,7 @@ class AdoptedStore : public Table {
   LogSink log_;
   Pacer full_scan_pacer_;           ///< Paces scan_all_and_register().
   Pacer replaced_row_check_pacer_;  ///< Paces delete_replaced_deliveries().
-  /// The results of text(). They must stay in place, because Statements caches by the address of a text.
+  /// The results of query_text(). They must stay in place, because Statements caches by the address of a text.
   std::map<std::string_view, std::string> rendered_sql_by_name_;
   std::string insert_event_sql_;  ///< It is made when it is first needed.
   Statements rows_;

@@ -2,10 +2,10 @@
 // or a trigger, say) from holding up the others. A refused batch is halved until the row is found. Claims then skip
 // that row, and try it again from time to time.
 //
-// The store's RefusedRowState connects this class with the claims: `ids` are the rows that they must skip, and
-// `written` are the rows that the last claim tried to update. One refused row is also recorded in a metadata entry, so
-// that `doctor` can report it from another process. An "adopted" table is an application's existing table, which deals
-// with most refusals itself (adopted_show.cpp).
+// The store's RefusedRowState connects this class with the claims: `skipped_ids` are the rows that they must skip, and
+// `last_claim_written_ids` are the rows that the last claim tried to update. One refused row is also recorded in a
+// metadata entry, so that `doctor` can report it from another process. An "adopted" table is an application's existing
+// table, which deals with most refusals itself (adopted_show.cpp).
 
 #include "common/claim/refused_rows.hpp"
 

@@ -24,7 +24,7 @@ struct TypeCapacity {
 struct DriftCheckRules {
   std::string migrations_sql;  ///< All migrations, concatenated.
   bool has_backslash_escapes;  ///< See parse_table_shape().
-  /// Reads the existing table, including its `last_id` and the collation of each text column.
+  /// Reads the existing table, including its `last_assigned_id` and the collation of each text column.
   TableShape (*read)(Statements& statements, const std::string& table);
   /// Returns a type that holds all values of both columns, that of `real` if possible, or nothing if none does.
   std::string (*type_holding_both)(const ColumnShape& real, const ColumnShape& wanted);
@@ -53,7 +53,7 @@ struct RowCountWithExample {
 /// How one column differs from its definition in the migrations.
 struct ColumnDrift {
   std::optional<ColumnShape> actual;   ///< Empty if the column is missing.
-  ColumnShape repaired;                ///< The repaired definition, which is never narrower than `real`.
+  ColumnShape repaired;                ///< The repaired definition, which is never narrower than `actual`.
   std::vector<std::string> problems;   ///< Each is printed after the column's name.
   RowCountWithExample null_rows;       ///< The rows with NULL, if the column must not have any.
   bool loses_or_delays_events{false};  ///< The drift loses or delays events.
@@ -69,7 +69,7 @@ struct KeyDrift {
   bool needs_manual_repair{false};
 };
 
-/// All differences of one table. `real` is the table as the database has it.
+/// All differences of one table. `actual` is the table as the database has it.
 struct TableDrift {
   TableShape actual;
   std::vector<ColumnDrift> columns;

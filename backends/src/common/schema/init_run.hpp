@@ -54,7 +54,7 @@ class InitRun {
   std::vector<std::string>* dry_run_plan_;
   std::optional<Statements> dry_run_statements_;
   std::set<std::string> planned_tables_;
-  std::vector<MissingPart> uncreatable_keys_;  ///< Keys that can't be created, each with the reason in `text`.
+  std::vector<MissingPart> uncreatable_keys_;  ///< Keys that can't be created, each with the reason in `create_sql`.
 };
 
 /// Puts an empty line between the statements of a script, so that any program can split them.

@@ -3,8 +3,7 @@
 //
 // After a step back, a wait seems to have begun in the future, and it is restarted now with its original length. After
 // a step forward, the leases that still held get back the time that they had left. Each WaitScanProgress (`round`)
-// covers the waits of one status. While its `full_scans_left` is above 0, all of them are read, and otherwise only
-// samples.
+// covers the waits of one status. It reads them all while `full_scans_left` is above 0, and otherwise only samples.
 
 #include "common/times/clock_watch.hpp"
 

@@ -42,7 +42,8 @@ class WaitRows {
   [[nodiscard]] virtual bool is_indexed(Status /*status*/) const { return true; }
   /// Returns false if another program may have written `changed` in its local time.
   virtual bool trusts_change_time(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
-  /// Writes the times of each `wait` if the row still has its status and its `place`. Returns the number of such rows.
+  /// Writes the times of each `wait` if the row still has its status and its `index_position`. Returns the number of
+  /// such rows.
   virtual std::size_t restart(std::span<const StoredWait> restarts) = 0;
   /// Returns the expired leases, as IDeliveryStore::expired() does.
   virtual std::vector<ExpiredLease> list_expired_leases(std::size_t limit) = 0;

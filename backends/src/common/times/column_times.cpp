@@ -129,9 +129,8 @@ std::string ServerTimeColumnSql::sql_by_time_unit(const std::string& count, cons
 }
 
 // Returns SQL for a number whose size shows the unit in which an integer time column is to be written. It is the first
-// positive value from that column or one of the same type: in the row `t` if `column_value_sql` is set, or else in a
-// sample of the table. MySQL does not let a statement read the table that it changes, so the constructor took the
-// samples.
+// positive value from that column or one of the same type: in the row `t` if `in_row` is set, or else in a sample of
+// the table. MySQL does not let a statement read the table that it changes, so the constructor took the samples.
 std::string ServerTimeColumnSql::unit_sample_sql(std::string_view name, bool in_row) const {
   std::string sample = "COALESCE(";
   for (const Column* one : columns_in_same_format(name)) {

@@ -104,8 +104,7 @@ class ServerTimeColumnSql : public TimeColumnSql {
   /// boundary is 1973 in one unit and the year 5138 in the unit before; microseconds end with the year 9999.
   [[nodiscard]] static std::string sql_by_time_unit(const std::string& count,
                                                     const std::array<std::string, 4>& in_unit);
-  /// Returns SQL for a count that has the unit of a BIGINT column. It looks at the row `t` only if `column_value_sql`
-  /// is set.
+  /// Returns SQL for a count that has the unit of a BIGINT column. It looks at the row `t` only if `in_row` is set.
   [[nodiscard]] std::string unit_sample_sql(std::string_view name, bool in_row) const;
 
  private:

@@ -152,8 +152,7 @@ class BlockRollup {
     }
     record_purged(old, parts);
     const std::int64_t gained = rows_read_ - read_before - old.row_count;
-    // New rows this far back mean that ids do not rise with time. For a day, audit_all_blocks() then runs without a
-    // break.
+    // New rows this far back mean that ids do not rise with time. For a day, the audit then runs without a break.
     if (gained > 0 && old.last_rank < first_recent_rank_)
       state_.random_ids_until_micros = now_micros_ + kAuditIntervalMicros;
     auto place = blocks.erase(blocks.begin() + static_cast<std::ptrdiff_t>(at));

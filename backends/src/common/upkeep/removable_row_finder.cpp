@@ -182,8 +182,8 @@ void RemovableRowFinder::save_ranges() {
 }
 
 // Reads the first `size` rows within `keys`. The query returns the key's columns and then the finish time, which is
-// NULL for an unfinished row. Such a row can only finish from now on, so the range's `oldest` begins as the time of
-// this walk. If the page is full, its range ends at its last row.
+// NULL for an unfinished row. Such a row can only finish from now on, so the range's `oldest_finish_time` begins as the
+// time of this walk. If the page is full, its range ends at its last row.
 RemovableRowFinder::Page RemovableRowFinder::read_page(const KeyBounds& keys, std::int64_t size) {
   Page page;
   store_.read(operation_name(), [&] {

@@ -2,8 +2,8 @@
 // full types, and the table may have been altered since the rows were written.
 //
 // Three things are known. The table map, an event that precedes the rows, has a storage type for each column
-// (`map.images`). `shape` has the columns of the table's earlier rows, and says whether DDL has been logged since them.
-// `now` is the table's definition in the catalogue, which may be newer than the rows.
+// (`map.column_layouts`). `shape` has the columns of the table's earlier rows, and says whether DDL has been logged
+// since them. `now` is the table's definition in the catalogue, which may be newer than the rows.
 
 #include "mysql/log/binlog_columns.hpp"
 

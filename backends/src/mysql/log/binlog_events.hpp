@@ -64,7 +64,7 @@ struct TableMapName {
 /// Reads the start of a table map's body.
 [[nodiscard]] TableMapName read_table_name(ByteReader& body);
 
-/// The event that describes a table before its rows. `images` says how each column's values are stored in a row.
+/// The event that describes a table before its rows. `column_layouts` says how a row stores each column's value.
 struct TableMap {
   std::vector<ColumnLayout> column_layouts{};
   std::vector<std::string> column_names{};  ///< The log has them only with binlog_row_metadata=FULL.

@@ -1,9 +1,9 @@
 // Finds places in a MySQL or MariaDB server's binary log, and decides whether a saved position belongs to that log. It
 // compares files where it can, because a restored server gives the same GTIDs to other transactions.
 //
-// A LogPosition is all that a reader has saved. Its `at` is the "place" (BinlogPosition): a file with an offset, and a
-// set of GTIDs. Its `server` and `node` name the server that it was read from: MySQL by its UUID, and MariaDB by its
-// server id, host and port.
+// A LogPosition is all that a reader has saved. Its `log_coordinate` is the "place" (BinlogPosition): a file with an
+// offset, and a set of GTIDs. Its `server_identity` and `server_instance` name the server that it was read from: MySQL
+// by its UUID, and MariaDB by its server id, host and port.
 //
 // A server refuses a place that it can't serve only when the dump is read. So a loop that opens a BinlogStream and just
 // waits for its first event is a test of the place.

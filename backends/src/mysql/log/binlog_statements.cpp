@@ -297,8 +297,7 @@ std::string FollowedTable::qualified_table_name(std::string_view in_database, st
 // of them that have got rows outside the pattern. There are three cases:
 // - A table gets a followed name. That ends the tracking of any other table that has left this name.
 // - A table is dropped.
-// - A table that has or had a followed name gets another that is not followed, and is entered into
-// `former_names_by_current`.
+// - A table that has or had a followed name gets another that is not followed, and is tracked from then on.
 std::vector<FollowedTable::NameChange> FollowedTable::follow_renames(std::string_view in_database,
                                                                      std::string_view sql) {
   std::vector<NameChange> changes;

@@ -89,9 +89,9 @@ void MysqlReader::require_no_reader_on_other_node() {
     throw_log_in_use();
 }
 
-/// Checks the saved position against this server's log, and sets start_. Clears `position_.at` instead if the reader is
-/// to begin at the end of the log. A read-only server that lacks some of what was read is taken for a replica that will
-/// catch up, while a writable one has lost those commits.
+/// Checks the saved position against this server's log, and sets start_. Clears `position_.log_coordinate` instead if
+/// the reader is to begin at the end of the log. A read-only server that lacks some of what was read is taken for a
+/// replica that will catch up, while a writable one has lost those commits.
 void MysqlReader::resume_from_position() {
   const BinlogHistory::PositionMatch fit = history_.match_position(position_);
   if (!fit.mismatch_reason.empty()) return recover_from_foreign_position(fit);

@@ -297,7 +297,7 @@ bool LoggedRelations::fits_older_partition(const FollowedRelation& followed, std
 // trace: its relation is no longer part of the table, or has a new file. For a row that was never seen in the table the
 // relation is unknown, so none of the table's relations may show such a trace.
 //
-// `row.recorded.file` is OID.FILENODE of the relation in which the row was seen, or empty.
+// `row.recorded_info.storage_file` is OID.FILENODE of the relation in which the row was seen, or empty.
 // LogPosition::rewritten_relation_files maps it to a later file if the relation is known to have been rewritten, and
 // not truncated.
 std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupResult> missing) {

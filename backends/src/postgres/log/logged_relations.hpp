@@ -39,7 +39,7 @@ class LoggedRelations {
     std::function<void(std::string)> warn;
   };
 
-  /// The object keeps these members of the position up to date: `table_oid`, `children`, `attach_xid`,
+  /// The object keeps these members of the position up to date: `table_oid`, `child_relations`, `attach_xid_by_child`,
   /// `last_bulk_removal` and `rewritten_relation_files`.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
                   logs::LogPosition& position, ReaderContext reader);

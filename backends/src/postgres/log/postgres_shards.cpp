@@ -213,8 +213,7 @@ bool PostgresReader::waits_for_table(const std::string& name) const {
 
 /// Returns whether the open transaction's changes of that table are to be taken now. While the stream repeats a part of
 /// the log (step 3), only those of the resumed tables are, each from its first deferred commit on. Otherwise the
-/// changes of a table that waits are deferred, and LogPosition::deferred_table_lsns keeps the LSN of the first such
-/// commit.
+/// changes of a table that waits are deferred, and LogPosition::deferred_table_lsns keeps the first such commit's LSN.
 bool PostgresReader::accept_or_defer_change(const std::string& name) {
   if (!position_.resumed_table_lsns.empty() && last_begin_.commit_lsn < read_up_to_lsn_) {
     const auto resumed = position_.resumed_table_lsns.find(name);

@@ -8,8 +8,7 @@
 // - The "marker" is a second slot that holds no log. Where no position can be saved, it shows that the table's existing
 //   rows have not all been read yet.
 // - LogPosition::server_identity names the cluster and its timeline. LogPosition::server_instance is the server's start
-// time, so it differs
-//   after any restart, failover or restore.
+//   time, so it differs after any restart, failover or restore.
 
 #include <thread>
 

@@ -1,9 +1,9 @@
 // Checks a SQLite file for damage. It reads the pages itself, and runs none of the application's functions or
 // collations, which this process may not have. "Definitions" are the rows of sqlite_schema.
 //
-// The levels of Check build on each other. `definitions` reads the header and the definitions, `routine` adds Waybill's
-// own tables and the free pages, and `whole` adds the application's tables. `thorough` also compares Waybill's indexes
-// with their tables, and is the only one that reads the tables of a file above kMaxFileBytesToCheck.
+// The levels of Check build on each other. `definitions` reads the header and the definitions, `own_tables` adds
+// Waybill's own tables and the free pages, and `all_tables` adds the application's tables. `thorough` also compares
+// Waybill's indexes with their tables, and is the only one that reads the tables of a file above kMaxFileBytesToCheck.
 
 #include "sqlite/recovery/sqlite_damage.hpp"
 

@@ -13,8 +13,8 @@ struct PageCheckResult {
   std::string first_damage_description;  ///< In words. Empty if there is none.
   TableNames broken_tables;              ///< The tables that have a broken page, or whose indexes have one.
   bool is_file_broken{false};            ///< The header, the definitions, the free list or the pointer map is broken.
-  std::int64_t btree_page_count{
-      0};  ///< How many pages the inspected tables have with their indexes, if they are whole.
+  /// How many pages the inspected tables have with their indexes, if they are whole.
+  std::int64_t btree_page_count{0};
 };
 
 /// Reads the header and the definitions.

@@ -63,7 +63,7 @@ class RawFile {
 
   [[nodiscard]] const FileHeader& header() const noexcept { return header_; }
   [[nodiscard]] std::uint32_t page_size() const noexcept { return page_size_; }
-  /// Returns the last page that is on the disk.
+  /// Returns how many pages are on the disk, in the file or its WAL. The header may give another number.
   [[nodiscard]] PageNumber page_count() const noexcept { return page_count_; }
   /// Returns the page without its reserved bytes, or nothing if the file lacks any of it or the disk can't read it.
   [[nodiscard]] std::string read(PageNumber number) const;

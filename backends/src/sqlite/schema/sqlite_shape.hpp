@@ -20,8 +20,8 @@ void add_inbox_default(Statements& statements);
 [[nodiscard]] bool outbox_has_autoincrement(Statements& statements);
 
 [[nodiscard]] backends::DriftCheckRules drift_check_rules();
-/// Implements InitRun::DialectSteps::mend in a transaction. Rows, extra columns, constraints, indexes and triggers
-/// stay.
+/// Implements InitRun::DialectSteps::mend in a transaction. The table's rows, extra columns, constraints, indexes and
+/// triggers are kept.
 void repair_table_drift(Statements& statements, const backends::TableDrift& drift);
 
 }  // namespace waybill::sqlite

@@ -26,8 +26,7 @@ struct FileBytes {
 /// The largest sizes that the file may have during one transaction. Thread-confined. Sizes are in bytes.
 class FileSizeBudget {
  public:
-  /// Takes the size of the application's tables from the last save_measurement(), if that is recent. `max_bytes` may be
-  /// 0.
+  /// Takes the size of the application's tables from the last save_measurement(), if recent. `max_bytes` may be 0.
   FileSizeBudget(Statements& statements, sqlite3* db, std::uint64_t max_bytes);
 
   /// Finds the true size of the application's tables. That reads their pages or Waybill's, whichever are fewer.

@@ -28,8 +28,8 @@ FROM n
 )sql";
 
 /// Returns SQL for publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason and
-/// version. The statuses are 0 for pending, 2 for succeeded and 3 for failed. A `future` row is due a day after ?3:
-/// even ones are scheduled events, and odd ones wait for a retry.
+/// version. The statuses are 0 for pending, 2 for succeeded and 3 for failed. A `not_yet_due` row is due a day after
+/// ?3: even ones are scheduled events, and odd ones wait for a retry.
 const char* status_columns_sql(RowKind kind) {
   switch (kind) {
     case RowKind::finished:

@@ -29,8 +29,8 @@ struct FixtureRows {
 /// Adds the rows without a journal, so a failure ruins the file, and syncs it. Throws Interrupted after a signal.
 void fill(const std::filesystem::path& file, const FixtureRows& rows);
 
-/// Returns the files with Sizes::finished rows. With `has_unfinished_rows` they also have pending, dead and future
-/// ones.
+/// Returns the files with WorkloadSizes::finished_rows finished rows. With `has_unfinished_rows` they also have rows
+/// that are pending, dead or not yet due.
 [[nodiscard]] const ComparedStoreFiles& stores_with_history(Context& context, bool has_unfinished_rows);
 
 }  // namespace waybill::bench
