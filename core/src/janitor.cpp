@@ -5,8 +5,8 @@
 // both a small device and a busy server, so run_in_adaptive_steps() adapts the size to the time that a step takes. A
 // removal starts gently, and speeds up only if it turns out to have much to do.
 //
-// Cleaners with the same retention elect one of them through a lease in a metadata entry, which is called the turn. The
-// turn only avoids duplicate work. Nothing depends on it for safety.
+// Cleaners with the same retention elect one of them through a lease in a metadata entry (`turn` is its text). The
+// lease only avoids duplicate work. Nothing depends on it for safety.
 
 #include "waybill/janitor.hpp"
 
@@ -116,7 +116,7 @@ RetentionCleanerReport Janitor::pass() {
   try {
     resign();  // Another process may have the rights, or the release, that this one lacks.
   } catch (const StorageError&) {
-    // The turn then ends by itself.
+    // The lease then ends by itself.
   }
   return report;
 }
@@ -137,7 +137,7 @@ bool Janitor::is_leased_by_other(const std::string& turn) {
 bool Janitor::acquire_or_renew_lease() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxCleanerLeaseDuration);
   const Timestamp end = store_.now() + length;
-  // To save writes, the turn is renewed only when a quarter of it has passed.
+  // To save writes, the lease is renewed only when a quarter of it has passed.
   if (!own_lease_text_.empty() && std::chrono::abs(end - cleaner_lease_end(own_lease_text_)) < length / 4) return true;
   const std::string seen = notes::kUpkeep.with_name(lease_entry_name_).read(store_);
   std::string next = format_time(end) + " " + options_.owner;
@@ -173,7 +173,7 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   if (!first_age) return;
   const Timestamp before = store_.now() - *first_age;
   if (store_maintenance_ != nullptr) {
-    // A read comes first, so that a pass with nothing to remove does not write the turn for it.
+    // A read comes first, so that a pass with nothing to remove does not write the lease for it.
     if (!store_maintenance_->has_undated() && store_maintenance_->count_due(removal, before, 1) == 0) return;
     is_pass_ended_ = !acquire_or_renew_lease();
     if (is_pass_ended_) return;

@@ -60,12 +60,11 @@ class Janitor {
   void resign();
 
  private:
-  // The "turn" is the lease, kept in a metadata entry, by which one of several cleaners reserves the work.
-  // is_leased_by_other() takes that entry's text. acquire_or_renew_lease() takes or renews the turn, and returns false
-  // if another cleaner has it.
+  // One of several cleaners reserves the work by a lease, which is kept in a metadata entry. `turn` is that entry's
+  // text. acquire_or_renew_lease() returns false if another cleaner has the lease.
   [[nodiscard]] bool is_leased_by_other(const std::string& turn);
   [[nodiscard]] bool acquire_or_renew_lease();
-  /// Pauses between two steps and renews the turn. Returns false if the pass has to end.
+  /// Pauses between two steps and renews the lease. Returns false if the pass has to end.
   [[nodiscard]] bool pause_and_renew_lease(Duration pause);
   /// Returns the age from which events are removed under the store's present rules, or nullopt if none are.
   [[nodiscard]] std::optional<Duration> current_retention_age(Removal removal);

@@ -95,8 +95,8 @@ class ManualChange {
     return retries ? store_.requeue(filter, limit) : store_.cancel(filter, request_.reason, limit);
   }
 
-  /// Calls change() and counts the result. Returns whether anything changed. A dry run assumes that `limit` events
-  /// match.
+  /// Calls change_matching_events() and counts the result. Returns whether anything changed. A dry run assumes that
+  /// `limit` events match.
   bool apply(const EventFilter& filter, std::size_t limit) {
     const std::size_t count = request_.dry_run ? limit : change_matching_events(filter, limit);
     result_.changed += count;

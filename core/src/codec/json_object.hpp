@@ -23,7 +23,8 @@ struct JsonMember {
   std::string_view raw_key;  ///< as it was written, without its quotes
   JsonKind kind{JsonKind::null};
   std::string_view raw;  ///< the value as it was written, inside the text that was read
-  std::string text;      ///< kind string: the decoded characters
+  /// A string's decoded characters. For other kinds it is empty, until envelope.cpp puts the value's JSON here.
+  std::string text;
 };
 
 /// Throws InvalidEvent with the member's name as its field.

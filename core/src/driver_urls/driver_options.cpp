@@ -15,8 +15,8 @@
 namespace waybill {
 namespace {
 
-/// An option with one of the `names` and `values`, in any letter case, becomes `name=value`. Both are lists separated
-/// by `|`. The first row of a table that fits is used.
+/// An option with one of the `from_names` and `from_values`, in any letter case, becomes `to_name=to_value`. The first
+/// two are lists separated by `|`. The first row of a table that fits is used.
 struct OptionTranslation {
   std::string_view from_names;
   std::string_view from_values;  ///< If it is empty, any value fits.

@@ -1,12 +1,12 @@
-// Implements one endpoint's flow control: when to pause and probe it, when to cut its limits (flow_limits.cpp), and
-// what a failure costs the event. A "refusal" is an answer such as 429 that costs no attempt, and a "run" is the
-// failures since the last delivery. The top of flow_control.hpp has the rules, explains "preset", and follows a 429 to
-// its end.
+// Implements one endpoint's flow control: when to pause and probe it, when to cut its limits, and what a failure costs
+// the event. flow_limits.cpp works out the limits themselves. A "refusal" is an answer such as 429 that costs no
+// attempt, and a "run" is the failures since the last delivery. The top of flow_control.hpp has the rules, explains
+// "preset", and follows a 429 to its end.
 //
 // `tried` describes the start of the delivery whose outcome has come. Moments have rising sequence numbers, so
-// `tried.begun.number > pause_start_seq_` means that the request was sent after the pause began. An outcome is
-// `in_doubt` if it may concern only its event, and `never_counts` marks a refusal. Presets set the `probing_rules`
-// flags.
+// `tried.started_at.sequence_number > pause_start_seq_` means that the request was sent after the pause began. An
+// outcome is `in_doubt` if it may concern only its event, and `never_counts` marks a refusal. Presets set the
+// `probing_rules` flags.
 
 #include "relay/flow_control.hpp"
 

@@ -215,7 +215,7 @@ class FlowControl {
   /// What is remembered of an event that found the endpoint unavailable, perhaps through its own fault.
   struct RefusedEvent {
     std::uint64_t last_failure_seq{0};         ///< The SequencedTime::sequence_number of its last failure.
-    std::uint64_t outage_count_at_failure{0};  ///< The value of outages() at that failure.
+    std::uint64_t outage_count_at_failure{0};  ///< The value of outage_count() at that failure.
     unsigned repeated_refusals{0};             ///< See repeated_refusals_of().
     unsigned failure_count{0};
     /// Without a preset, the same event would be every probe. So at this number of failures it is deferred, which lets
@@ -228,7 +228,7 @@ class FlowControl {
   /// answer. If the relay was raising the load when it began, the load has probably caused it.
   struct PossibleOutage {
     SequencedTime started_at{};
-    std::size_t in_flight_at_start{0};  ///< The load at its start if the load was being raised then, and otherwise 0.
+    std::size_t in_flight_at_start{0};  ///< It is 0 unless the load was being raised at that time.
     Duration length{0};                 ///< Counted from the start of the first delivery that failed.
     Timestamp ended_at{};
   };

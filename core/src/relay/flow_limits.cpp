@@ -1,6 +1,7 @@
 // The part of FlowControl that adapts an endpoint's rate limit and concurrency limit. A limit is cut when the receiver
 // refuses requests as too many, queues them, or crashes under them. It grows with each answer, and is lifted once the
-// sender can't reach it. flow_control.cpp decides which outcomes lead here, and explains `tried` and sequence numbers.
+// sender can't reach it. flow_control.cpp decides which outcomes change the limits. Its opening comment explains the
+// parameter `tried` and the sequence numbers.
 
 #include <algorithm>
 #include <cmath>

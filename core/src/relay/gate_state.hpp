@@ -75,8 +75,8 @@ class LockedGate {
   /// Returns the flow control's time for this time of the store.
   Timestamp flow_time_from_store_time(Timestamp now) noexcept;
   [[nodiscard]] Timestamp to_store_time(Timestamp time) const noexcept { return time - settings_.clock_offset; }
-  /// Stamps something that happens at `time` of the flow control. Each stamp has a higher number than the last and no
-  /// earlier time, so the stamps of all workers are in one order.
+  /// Stamps something that happens at `time` of the flow control. Each stamp has a higher sequence number than the last
+  /// and no earlier time, so the stamps of all workers are in one order.
   SequencedTime next_sequenced_time(Timestamp time) noexcept {
     return shared_.last_sequenced_time = {std::max(shared_.last_sequenced_time.time, time),
                                           shared_.last_sequenced_time.sequence_number + 1};

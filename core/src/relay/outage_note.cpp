@@ -5,7 +5,7 @@
 // The entry has one JSON object on each line, and all values are strings. There are two kinds of lines:
 // - An outage has the destination's `key`, such as `subscription:billing`, and the time `since`. It gains `paused` when
 //   it has lasted long enough to pause the destination, `told` when the event about that has been appended, and
-//   `ended_at` when the destination is back. The line is removed once the end has been announced too, or at the end if
+//   `ended` when the destination is back. The line is removed once the end has been announced too, or at the end if
 //   the destination was never paused.
 // - A run of failures has the destination's key after the prefix `failures of `, and a `condition`.
 //

@@ -4,11 +4,11 @@
 //
 // Each event has an Entry, which belongs to its Claim and is linked into the list of its Aggregate. Its states are:
 //
-//     waiting --begin()--> under_way --finish()--> finished --remove()--> ended --take_ended()--> taken
+//     waiting --begin()--> under_way --finish()--> awaiting_predecessor --remove()--> ended --take_ended()--> taken
 //
-// An entry stays `finished` until all earlier ones of its aggregate have ended, since their failure may void its
-// outcome. One that is given back goes straight from `waiting` to `ended`. A waiting entry is "ready" if it is the
-// first of an aggregate with nothing under way. The Throttle applies the flow control to each delivery.
+// An entry stays in `awaiting_predecessor` until all earlier ones of its aggregate have ended, since their failure may
+// void its outcome. One that is given back goes straight from `waiting` to `ended`. A waiting entry is "ready" if it is
+// the first of an aggregate with nothing under way. The Throttle applies the flow control to each delivery.
 
 #include "relay/window.hpp"
 

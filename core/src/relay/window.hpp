@@ -137,8 +137,8 @@ class Window final : public IWindow {
   void end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next);
 
  private:
-  /// An event is `finished` when it has an outcome but an earlier event of its aggregate has none yet. It is `ended`
-  /// when take_ended() may return it, and `taken` afterwards.
+  /// An event is `awaiting_predecessor` when it has an outcome but an earlier event of its aggregate has none yet. It
+  /// is `ended` when take_ended() may return it, and `taken` afterwards.
   enum class State : std::uint8_t { waiting, under_way, awaiting_predecessor, ended, taken };
   struct Entry;
   struct Claim;

@@ -36,7 +36,7 @@ struct WindowLoad {
   std::size_t ready_to_record{0};  ///< The events whose outcomes are ready to be recorded.
   std::size_t retries{0};          ///< The events waiting or under way that have failed before.
   std::size_t bytes{0};            ///< The size of all events in the window.
-  /// The size of the events whose claims are past their deadline for beginning, which is kMaxWaitInWindow at most.
+  /// The size of the events whose claims are past ClaimSettings::start_deadline (kMaxWaitInWindow at most).
   std::size_t bytes_of_overdue_claims{0};
   std::size_t events_in_horizon{0};  ///< The number of events that can be delivered in WindowLimits::prefetch_horizon.
   Duration oldest_outcome_at{0};     ///< When the oldest unrecorded outcome came in.

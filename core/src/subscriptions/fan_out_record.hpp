@@ -26,7 +26,7 @@ using FanOutRecords = std::unordered_map<Id, std::string>;
 /// Reads and edits the list of subscriptions in a mark's text. The text must outlive this object.
 class Recipients {
  public:
-  /// What became of a delivery. `given` means that it was queued; if it is now neither queued nor held, it has arrived.
+  /// What became of a delivery. If an `enqueued` one is now neither queued nor held, it has arrived.
   /// `withdrawn` means that it was cancelled because its event was.
   enum class Fate : char { enqueued = ',', cancelled = 'c', expired = 'x', withdrawn = 'w' };
 
@@ -40,7 +40,7 @@ class Recipients {
   /// Appends a subscription, which must not be listed yet.
   void add(Id subscription);
   void set(Id subscription, Fate fate, std::string_view reason = {});
-  /// Undoes the cancel of the event: sets the fate `withdrawn` back to `given`, and returns the affected subscriptions.
+  /// Undoes the cancel of the event: sets the fate `withdrawn` back to `enqueued`, and returns those subscriptions.
   Ids restore_withdrawn();
 
  private:

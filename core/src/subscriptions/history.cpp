@@ -62,7 +62,7 @@ std::optional<AttemptResult> attempt_result(Outcome::Kind kind) {
   return std::nullopt;
 }
 
-/// One parsed line, which stands for events of one batch that had the same answer. `lease` is the version of the lease
+/// One parsed line, which stands for events of one batch that had the same answer. `lease_version` is that of the lease
 /// under which they were sent. It rises with each claim, and so orders attempts even if the clock was set back.
 struct HistoryLine {
   std::int64_t lease_version{0};
@@ -189,8 +189,8 @@ Ids subscriptions_with_history_before(Transaction& txn, std::size_t ring, Timest
       const std::optional<Timestamp>& oldest = progress->history[ring].oldest_line_time;
       if (!oldest || *oldest < before) (oldest ? found : unknown).push_back(one.id);
     }
-  // A ring without `oldest` is usually empty. But an earlier release drops that member when it saves the state, while
-  // the pages stay, so those are looked for.
+  // A ring without `oldest_line_time` is usually empty. But an earlier release drops that member when it saves the
+  // state, while the pages stay, so those are looked for.
   for (const auto& [id, pages] : pages_in_ring(txn.tables, unknown, ring)) found.push_back(id);
   return found;
 }

@@ -179,9 +179,9 @@ void LeaseUpdater::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables:
 }
 
 // Claims in rounds. Each takes as many of the `ready` subscriptions as the free `threads` could deliver for, and passes
-// them together through the stages below, so that they share their reads: prepare_claim() and admit() make a plan for
-// each, choose_candidates() picks the candidates, and take() leases them. `unstepped` is the time that the store's
-// clock would show had it not been set.
+// them together through the stages below, so that they share their reads: prepare_claim() and add_plan_if_admitted()
+// make a plan for each, choose_candidates() picks the candidates, and execute_claim() leases them. `unstepped` is the
+// time that the store's clock would show had it not been set.
 void LeaseUpdater::claim(std::span<const DueSubscription> ready, std::size_t threads, SharedSlots slots,
                          Timestamp unstepped) {
   bool uses_loop = false;  // All subscriptions of the SenderLoop take one thread together.
@@ -267,7 +267,7 @@ void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<
   const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
   const auto found = open_leases_.find(one.id);
   // A lease goes on only if it still has deliveries in memory. If the store has one of this relay's without those, the
-  // answer to its COMMIT was lost, and take() replaces it.
+  // answer to its COMMIT was lost, and execute_claim() replaces it.
   const bool goes_on = found != open_leases_.end() && !pending_change_of(found->second).claim.rows.empty();
   const std::shared_ptr<OpenLease> open = goes_on ? found->second : nullptr;
   if (open && (pending_change_of(open).is_lost || open->dispatcher != dispatcher)) return;

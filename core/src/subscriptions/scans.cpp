@@ -152,7 +152,7 @@ void record_existing_events(IEventRepository& store) {
 }
 
 // Earlier releases did not mark the existing events when a subscription was added, but stored the highest id as
-// SubscriptionDefinition::legacy_last_event_id. This marks them, and then removes `newest`. Relays of those releases
+// SubscriptionDefinition::legacy_last_event_id. This marks them, and then removes that id. Relays of those releases
 // marked the old events in the order of their ids, so all are marked already if the newest one is.
 void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog) {
   if (std::none_of(catalog.all().begin(), catalog.all().end(), needs_upgrade)) return;

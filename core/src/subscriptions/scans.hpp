@@ -95,8 +95,8 @@ ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& f
 void fan_out_all(IEventRepository& store, Catalog& catalog);
 /// Marks all events of a store that has no subscription yet, so that the first one can tell old events from new ones.
 void record_existing_events(IEventRepository& store);
-/// Marks the existing events for subscriptions that an earlier release has added (Definition::legacy_last_event_id), if
-/// `catalog` has any.
+/// Marks the existing events for subscriptions that an earlier release has added
+/// (SubscriptionDefinition::legacy_last_event_id), if `catalog` has any.
 void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog);
 
 /// Returns the events that may still need fan-out, as far as a bounded search finds them.

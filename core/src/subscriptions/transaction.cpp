@@ -2,7 +2,7 @@
 // next (the Catalog), and saves the states that a transaction has changed.
 //
 // Each transaction first reads the "head", the one record that all subscriptions share, which is empty if the store has
-// none. Its `revision` changes with any definition, and its `turn` counts the transactions that have written.
+// none. Its `catalog_revision` changes with any definition, and its `write_txn_count` counts the write transactions.
 
 #include "transaction.hpp"
 

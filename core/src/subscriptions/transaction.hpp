@@ -42,7 +42,7 @@ class Catalog {
 };
 
 /// The state of one try at a transaction. It caches the subscriptions' states, and write_txn() saves the changed ones
-/// at the end, together with `head`, the state that all subscriptions share.
+/// at the end, together with the "head" (`shared_state`), which is the state that all subscriptions share.
 struct Transaction {
   Tables& tables;
   Catalog& catalog;

@@ -55,7 +55,7 @@ class Worker {
 
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp next_work_at{kNoWork};  ///< A claim before this time would find nothing.
-  std::uint64_t claim_count{0};     ///< It counts the claims for this subscription; see Queue::ClaimRound.
+  std::uint64_t claim_count{0};     ///< The claims for this subscription; see DeliveryQueue::ClaimRound.
   /// SharedSubscriptionState::write_txn_count, the count of write transactions, at its last claim. The worker that has
   /// waited longest goes first.
   std::int64_t last_claim_txn_number{0};

@@ -314,7 +314,7 @@ void Connection::claim_rows_of_chosen_events(const ClaimRequest& request, ClaimR
   for (const Settlement& release : releases) unreturned_settle_results_.erase(release.token.id);
 }
 
-/// Makes a real claim for the rows of these events in flight, and sets `claimed` in the flights of those that it gets.
+/// Makes a real claim for the rows of these events in flight, and sets `claim_token` in the flights of those it gets.
 /// The claim takes nothing unless the relay still holds the partitions of all of them. `ids` must ascend.
 ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner) {
   auto locked = lock();

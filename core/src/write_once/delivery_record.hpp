@@ -21,7 +21,7 @@ namespace waybill::write_once {
 using DeliveryRecord = std::vector<Completion>;
 
 /// The name of a record's metadata entry, and the facts that are encoded in that name: `first` holds SENT (the time at
-/// which the events were read for delivery) and FIRST_ID, and `events` is COUNT.
+/// which the events were read for delivery) and FIRST_ID, and `event_count` is COUNT.
 struct DeliveryRecordName {
   std::string text;
   Position first;

@@ -25,8 +25,8 @@ void Connection::claim_in_flight_rows(Duration least_age) {
 }
 
 /// Reads the rows that a claim has not returned, and records why in their flights. If the row already carries the
-/// flight's token, it sets `claimed`. If the row was deleted or is no longer this pending event, it sets `gone`.
-/// Otherwise the row was merely locked, and the flight stays unclaimed.
+/// flight's token, it sets `claim_token`. If the row was deleted or is no longer this pending event, it sets
+/// `is_no_longer_new`. Otherwise the row was merely locked, and the flight stays unclaimed.
 void Connection::inspect_unclaimed_rows(std::span<const std::int64_t> ids) {
   const auto locked = lock();
   for (const std::int64_t id : ids) {

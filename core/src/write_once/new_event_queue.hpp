@@ -42,7 +42,7 @@ struct InFlightEvent {
   /// Another relay has held the event's partition since the event was chosen.
   bool is_partition_lost{false};
   bool is_no_longer_new{false};  ///< A claim has found that the row is no longer this new event, as after a cancel.
-  /// The event is `gone`, and has been passed to note_late_cancels() because its delivery seemed to have begun.
+  /// The event is no longer new, and was passed to note_late_cancels() because its delivery seemed to have begun.
   bool cancel_reported{false};
 
   /// Returns whether the row still looks like a new event, so that only the partition lease keeps other relays from

@@ -15,7 +15,7 @@
 
 namespace waybill::transports {
 
-/// The service's latest answer to a call: its progress, or its final result. The first `handled` events have succeeded.
+/// The service's latest answer to a call: its progress or final result. The first `handled_count` events succeeded.
 struct CallAnswer {
   bool is_final{false};
   std::size_t handled_count{0};

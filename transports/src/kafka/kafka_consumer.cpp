@@ -8,7 +8,7 @@
 // Each assigned partition has a PartitionReader, whose acknowledged_position() is the offset after the last
 // acknowledged record, with the identity of that record. Fetching starts at that record, so that the reader can detect
 // a "loss": records that retention or a recreated topic has removed unread. Whatever casts doubt on the places, such as
-// a rebalance, clears `is_fetching_`, and the next receive() then restarts all partitions with begin().
+// a rebalance, clears `is_fetching_`, and the next receive() then restarts all partitions with restart_fetching().
 
 #include <algorithm>
 #include <array>
@@ -424,7 +424,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return message;
   }
 
-  /// Fetching is left to begin(), because that may throw and a callback must not.
+  /// Fetching is left to restart_fetching(), because that may throw and a callback must not.
   static void on_rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t what, rd_kafka_topic_partition_list_t* partitions,
                            void* opaque) {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));

@@ -2,7 +2,7 @@
 // recreated or retention has removed unread records.
 //
 // An offset alone is not enough, because a recreated topic counts from zero again. So `acknowledged_position_` has both
-// the `next` offset and the `last_read` record, whose `position` is a text that identifies it (Message::position).
+// the `next_offset` and the `last_read` record, whose `position` is a text that identifies it (Message::position).
 // Fetching normally begins at that record, and the topic is the same if the record is. Fetching begins at the oldest
 // record instead if no offset is known, if it was out of range, or if neither the group's offset nor `last_read` can
 // show that the topic is the same. Setting the state to `stopped` makes the consumer call start_fetch() again.

@@ -1,8 +1,8 @@
 // Reads every committed record of Kafka topics for reconcile(), and finds out how far back each topic is complete.
 //
-// Each partition is read from its oldest offset (`first`) until `next` reaches `end`, which is the high watermark at
-// the partition's first answer, and INT64_MAX until then. It uses librdkafka's simple consumer, so it joins no group
-// and commits nothing.
+// Each partition is read from its oldest offset (`first_offset`) until `next_offset` reaches `end_offset`, which is the
+// high watermark at the partition's first answer, and INT64_MAX until then. It uses librdkafka's simple consumer, so it
+// joins no group and commits nothing.
 
 #include "reconcile/topic_scan.hpp"
 

@@ -27,7 +27,7 @@ inline constexpr std::chrono::seconds kMaxFailoverDuration{30};
   return {};
 }
 
-/// What a primary says about its replication. Without the right to INFO, only `replicas` is known.
+/// What a primary says about its replication. Without the right to INFO, only `online_replicas` is known.
 struct PrimaryInfo {
   std::int64_t online_replicas{0};  ///< Those that are online and not `silent_replicas`. WAIT counts no other.
   /// Whether a replica was connected lately, as its replication backlog shows.

@@ -46,7 +46,7 @@ class TopicRouteCache {
  public:
   struct Entry {
     std::vector<Queue> queues{};
-    std::string refusal_reason{};  ///< The refusal says why there are no queues.
+    std::string refusal_reason{};  ///< It says why there are no queues.
     Countdown expiry{Duration{0}};
   };
 

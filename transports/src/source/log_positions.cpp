@@ -1,9 +1,9 @@
 // Decides when a source saves its position in a database's log, and which position is safe to save. A position is safe
 // if a crash can't lose any event before it.
 //
-// A batch passes four stages, each with a position: the reader has returned it, the store has taken it, it is safe, and
-// it is saved. So `saved <= safe <= stored <= returned`. Only the reader understands a position's text, so positions
-// are compared by the counts of rows and of forced saves before them. A "milestone" is a batch that forces a save.
+// A batch passes four stages, each with a position: it is received from the reader, the store has taken it, it is safe,
+// and it is saved. So `saved <= safe_to_save <= stored <= received`. Only the reader understands a position's text, so
+// positions are compared by the counts of rows and of forced saves before them. A "milestone" batch forces a save.
 //
 // For a durable store (DurablePositions), stored is safe. For a store that is only a buffer (StraightThroughPositions),
 // an event must be delivered, and with delete_after its row must be deleted too.

@@ -2,9 +2,9 @@
 // Tracks how far a source has come in a log, and decides when to save that. These classes use no clock, store or
 // connection.
 //
-// A batch passes four stages: the reader has returned it, the store has taken it, its events are safe, and its position
-// is saved. In the order of the log, `saved <= safe <= stored <= returned` always holds. A new run continues from
-// `saved`, so an event is safe only if it survives a crash or has been delivered.
+// A batch passes four stages: it is received from the reader, the store has taken it, its events are safe, and its
+// position is saved. In the order of the log, `saved <= safe_to_save <= stored <= received` always holds. A new run
+// continues from `saved`, so an event is safe only if it survives a crash or has been delivered.
 
 #include <cstdint>
 #include <optional>
@@ -42,7 +42,7 @@ class LogPositions {
 
   void note_received(std::string position, std::size_t rows, bool is_milestone);
   void note_stored();
-  /// Call it when safe_to_save() has been saved, or needed no saving.
+  /// Call it when the position from safe_to_save() has been saved, or needed no saving.
   void note_saved(Duration now);
 
   [[nodiscard]] bool has_unsaved_progress() const { return safe_to_save().position != saved_.position; }
@@ -88,7 +88,7 @@ class DurablePositions final : public LogPositions {
 };
 
 /// The positions for a store that is only a buffer, where an event is safe once it is delivered. With delete_after its
-/// row must also be deleted, because no later run would find the row again: `safe <= delivered <= stored`.
+/// row must also be deleted, because no later run would find the row again: `safe_to_save <= delivered <= stored`.
 class StraightThroughPositions final : public LogPositions {
  public:
   explicit StraightThroughPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}

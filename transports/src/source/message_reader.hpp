@@ -26,7 +26,7 @@ struct MessageEvent {
 
 struct MessageContent {
   std::vector<MessageEvent> events{};  ///< All of them are within the limits.
-  std::string refusal_reason{};  ///< The refusal says why the first part that gives no event is refused, or is empty.
+  std::string refusal_reason{};        ///< It says why the first part that gives no event is refused, or is empty.
 };
 
 /// Reads messages as a source's URL says. It is immutable and thread-safe.

@@ -2,11 +2,11 @@
 // event is stored as a dead event, so that it neither stops the source nor gets lost. With an inbox, new events go to a
 // callback instead, and the store only records their numbers.
 //
-// A batch is stored in three steps. read() parses each message into events, and adds an entry to `refusal_reasons_`
-// that says why the message is refused, or is empty; so the size of `refusal_reasons_` is the number of messages so
-// far. write_events() appends the events, and adds the store's own refusals. store_refused_as_dead() then stores the
-// refused messages, and advances `stored_messages_`, the number of messages that may be acknowledged. row_sink.cpp has
-// the part for the rows of a database's log.
+// A batch is stored in three steps. add_message() parses each message into events, and adds an entry to
+// `refusal_reasons_` that says why the message is refused, or is empty; so the size of `refusal_reasons_` is the number
+// of messages so far. write_events() appends the events, and adds the store's own refusals. store_refused_as_dead()
+// then stores the refused messages, and advances `stored_messages_`, the number of messages that may be acknowledged.
+// row_sink.cpp has the part for the rows of a database's log.
 
 #include "source/message_sink.hpp"
 
@@ -163,7 +163,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
     const NewEvent& event = events()[at];
     std::string number = inbox_key(event);
     retry_store_call([&] {
-      // A row's key may recur in another table, or after TRUNCATE. Its `home` tells such rows apart.
+      // A row's key may recur in another table, or after TRUNCATE. Its `table_epoch` tells such rows apart.
       if (!row_origins_.empty() && !event_number_assigner().is_first_table_epoch(row_origins_[at].table_epoch))
         number = fitted(number + row_origins_[at].table_epoch);
     });

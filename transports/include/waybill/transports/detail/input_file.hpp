@@ -38,7 +38,7 @@ class InputFile final : private ISource {
   int fd_;
   std::int64_t rewind_offset_{-1};  ///< The offset is -1 if the input can't be read again.
   bool is_at_eof_{false};
-  std::string buffered_start_;  ///< The head keeps the first bytes of a pipe.
+  std::string buffered_start_;  ///< The first bytes of a pipe are kept here.
   std::size_t buffered_start_read_bytes_{0};
   std::string read_buffer_ = std::string(kPieceBytes, '\0');
 };

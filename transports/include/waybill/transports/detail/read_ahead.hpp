@@ -45,7 +45,7 @@ class ReadAhead {
   std::function<void(Item&)> prepare_item_;
   ItemBatch current_batch_;
   std::size_t next_item_index_{0};  ///< The number of current items that next() has returned.
-  ItemBatch next_batch_;            ///< The part belongs to the thread while `is_reading_` is set.
+  ItemBatch next_batch_;            ///< It belongs to the thread while `is_reading_` is set.
   std::mutex mutex_;                ///< It guards the two flags.
   std::condition_variable changed_;
   bool is_reading_{false};
