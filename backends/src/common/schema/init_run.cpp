@@ -135,10 +135,12 @@ void InitRun::mend(TableDrift drift, const DialectSteps& steps) {
       log_(LogLevel::warning, "column " + column.repaired.name + " of " + table + " must be repaired by hand (" +
                                   problems_of(column) + "); `waybill init --print-sql` shows how it should be");
   for (const KeyDrift& key : drift.keys)
-    if (key.needs_manual_repair && key.missing)
-      uncreatable_keys_.push_back({table, key.expected.name, duplicate_values_advice(table, key)});
-    else if (key.needs_manual_repair && log_)
+    if (key.needs_manual_repair && key.missing) {
+      if (uncreatable_keys_.empty()) uncreatable_key_advice_ = duplicate_values_advice(table, key);
+      uncreatable_keys_.push_back({table, key.expected.name, {}});
+    } else if (key.needs_manual_repair && log_) {
       log_(LogLevel::warning, duplicate_values_advice(table, key));
+    }
   std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.needs_manual_repair; });
   std::erase_if(drift.keys, [](const KeyDrift& key) { return key.needs_manual_repair || key.missing; });
   if (drift.columns.empty() && drift.keys.empty() && drift.reusable_archived_id == 0) return;
@@ -215,7 +217,7 @@ void InitRun::bring_up_to_date(std::size_t found, const DialectSteps& steps) {
       make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
   note_makers(statements(), steps.rules);
   for (const std::string table : {kOutboxName, kJobsName}) extend_archive(table, steps.rules);
-  if (!uncreatable_keys_.empty()) throw StorageError(ErrorCode::schema, uncreatable_keys_.front().create_sql);
+  if (!uncreatable_keys_.empty()) throw StorageError(ErrorCode::schema, uncreatable_key_advice_);
 }
 
 std::string spaced_out(std::string_view script) {

@@ -54,7 +54,8 @@ class InitRun {
   std::vector<std::string>* dry_run_plan_;
   std::optional<Statements> dry_run_statements_;
   std::set<std::string> planned_tables_;
-  std::vector<MissingPart> uncreatable_keys_;  ///< Keys that can't be created, each with the reason in `create_sql`.
+  std::vector<MissingPart> uncreatable_keys_;  ///< Unique keys that the table's rows would violate.
+  std::string uncreatable_key_advice_;         ///< What the operator must do about the first of them.
 };
 
 /// Puts an empty line between the statements of a script, so that any program can split them.

@@ -11,7 +11,7 @@ namespace waybill::backends {
 struct MissingPart {
   std::string table;
   std::string index;        ///< Empty if the table itself is missing.
-  std::string create_sql;   ///< The statement that creates it. In InitRun::uncreatable_keys_, an error message.
+  std::string create_sql;   ///< The statement that creates it.
   std::string_view kind{};  ///< Set it for what is neither, such as `function` or `trigger`.
 
   [[nodiscard]] std::string name() const {
