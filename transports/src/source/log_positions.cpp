@@ -72,7 +72,7 @@ void DurablePositions::note_reported(LogProgress delivered, Duration now) {
 }
 
 void StraightThroughPositions::note_delivered(const LogProgress& delivered) {
-  assert(is_at_or_before(delivered_, delivered) && is_at_or_before(delivered, stored()));
+  assert(is_at_or_before(delivered_up_to_, delivered) && is_at_or_before(delivered, stored()));
   delivered_up_to_ = delivered;
   assert_positions_in_order();
 }
