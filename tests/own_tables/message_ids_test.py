@@ -104,6 +104,10 @@ class InStore(MessageIds):
 
 
 class FromLog(MessageIds):
+    def has_saved_position_behind_table(self):
+        lines = "".join(self.column("SELECT position FROM waybill_log_position")).splitlines()
+        return any(line.startswith("at ") and line[3:] for line in lines) and "existing" not in lines
+
     def straight_through(self, section):
         self.sql("CREATE TABLE outboxevent (id VARCHAR(36) PRIMARY KEY, aggregatetype TEXT, aggregateid TEXT, "
                  "type TEXT, payload TEXT)")
@@ -115,6 +119,8 @@ class FromLog(MessageIds):
         with subprocess.Popen([WAYBILL, "relay", *self.words], stderr=subprocess.DEVNULL) as relay:
             try:
                 eventually(lambda: self.broker.ids)
+                # Until then a restart reads the table again, and its rows get new ids for lack of a create_time.
+                eventually(self.has_saved_position_behind_table)
                 self.broker.answer = REFUSED
                 self.sql(insert("second", 1))
                 eventually(lambda: len(self.broker.ids) > 1)
