@@ -38,14 +38,20 @@ print(json.dumps([[one.headers["ce-time"], json.loads(one.body)] for one in Nats
 SEQUENCE = itertools.count()
 
 
-def snowflake():
-    return (int(time.time() * 1000) - 1288834974657) << 22 | next(SEQUENCE) % 4096
+def snowflake(age):
+    return (int((time.time() - age) * 1000) - 1288834974657) << 22 | next(SEQUENCE) % 4096
 
 
-def insert(table, number, aggregate="1", written="NOW()", **more):
-    """Returns the application's INSERT. Its payload has the number, and the values of `more` are SQL."""
+def insert(table, number, aggregate="1", age=0, clock="NOW()", **more):
+    """Returns the INSERT that the application made `age` seconds ago. Its payload has the number, and the values of
+    `more` are SQL.
+
+    The id is as old as the row. Consecutive ids with times that lie seconds apart come only from the database's
+    counter, and `doctor` warns of those.
+    """
+    written = f"{clock} - INTERVAL {age} SECOND"
     payload = repr(json.dumps({"n": number, "of": aggregate}))
-    common = {"id": snowflake(), "event_no": f"'E{number}'", "event_type": f"'{table}'", "event_source": "'shop'",
+    common = {"id": snowflake(age), "event_no": f"'E{number}'", "event_type": f"'{table}'", "event_source": "'shop'",
               "event_payload": payload, "update_time": written}
     row = {
         "biz_outbox_event": common | {"aggregate_type": "'ORDER'", "aggregate_id": f"'{aggregate}'",
@@ -100,7 +106,7 @@ class ToABroker(OnReference):
         for number in range(600):
             done = {status: sent} if number < 200 else {}
             age = 864000 if done else 700 - number
-            self.sql(insert(table, number, str(number % 7), f"NOW() - INTERVAL {age} SECOND", **done))
+            self.sql(insert(table, number, str(number % 7), age, **done))
         self.sql("COMMIT")
 
         def write():
@@ -215,14 +221,14 @@ class AsTheyAre(OnReference):
     def test_an_unrelated_table_with_a_known_name_does_not_set_the_stores_time_zone(self):
         self.sql("CREATE TABLE biz_message_event (id INT PRIMARY KEY)")
         self.waybill("init")
-        self.sql(insert(self.table, 1, written="UTC_TIMESTAMP()"))
+        self.sql(insert(self.table, 1, clock="UTC_TIMESTAMP()"))
         self.assert_recent(self.drain()[0]["create_time"])
 
     def test_time_zone_utc_is_kept_for_an_applications_table(self):
         self.make(self.table)
         self.waybill("init", query="time_zone=UTC")
         self.waybill("init")
-        self.sql(insert(self.table, 1, written="UTC_TIMESTAMP()"))
+        self.sql(insert(self.table, 1, clock="UTC_TIMESTAMP()"))
         self.assert_recent(self.drain()[0]["create_time"])
 
     def test_every_command_works_on_a_table_without_indexes_and_doctor_suggests_them(self):
