@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 HOUR = 3600
 TOOL = """#!/bin/sh
 echo "called: $0 $*"
-[ "$0 $*" != "$FAILING" ] || { echo "the cause" >&2; exit 1; }
+[ "$0 $*" != "$FAILING" ] || { echo "-------- FAILED: one test"; echo "the cause" >&2; exit 1; }
 """
 
 
@@ -34,7 +34,7 @@ class Ci(unittest.TestCase):
         self.commit()
 
     def call(self, *words, **environment):
-        environment |= {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": "/dev/null"}
+        environment |= {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": "/dev/null", "TMPDIR": str(self.root)}
         return subprocess.run(words, cwd=self.root, env=environment, capture_output=True, text=True, check=False)
 
     def commit(self):
@@ -84,7 +84,14 @@ class Ci(unittest.TestCase):
     def test_a_failing_stage_does_not_stop_the_run_and_is_reported_last(self):
         done = self.call(".ci/run", "lint", "quick", FAILING="tools/lint ")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.ci/run: FAILED [^\n]*tools/lint\n$")
+        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.* s in all\nFAILED [^\n]*tools/lint\n")
+
+    def test_the_last_lines_name_the_failed_tests_and_a_file_with_the_whole_output(self):
+        self.calls("quick")
+        self.assertEqual(list(self.root.glob("waybill-ci.*")), [])
+        place, name = self.call(".ci/run", "quick", "lint", FAILING="tools/test ").stdout.splitlines()[-2:]
+        self.assertEqual(name, "-------- FAILED: one test")
+        self.assertIn("the cause", Path(place.split()[-1]).read_text())
 
 
 if __name__ == "__main__":
