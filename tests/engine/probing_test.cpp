@@ -36,6 +36,7 @@ class Probed : public Subscribing {
     for (const Timestamp end = clock->now() + length;;) {
       (void)watch.look(*store, stopwatch);
       const StepResult step = routed->step();
+      ++steps;
       if (step.claimed > 0 || step.more) continue;
       if (clock->now() >= end) return;
       wait(std::min(step.next_due.value_or(end), end) - clock->now());
@@ -50,6 +51,7 @@ class Probed : public Subscribing {
   RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
   Outcome failure{Outcome::retry("HTTP 500")};
   bool is_broken{false};
+  int steps{0};
   std::shared_ptr<Gate> gate;
   std::unique_ptr<Relay> routed;
   OutageWatch watch;
@@ -70,6 +72,21 @@ TEST_CASE_METHOD(Probed, "an explicit retry policy of 10m retries at that interv
   CHECK(destination->seen.size() == 4);
   run_for(1min);
   CHECK(is_dead(get("bad")));
+}
+
+TEST_CASE_METHOD(Probed, "a relay does not wake for each retry that falls due while a failing receiver is paused") {
+  is_broken = true;
+  for (int number = 0; number < 200; ++number) {
+    append(make_event("E" + std::to_string(number), std::to_string(number)));
+    run_for(1ms);
+  }
+  steps = 0;
+  run_for(700ms);
+  CHECK(destination->seen.size() == 200);
+  CHECK(steps <= 10);
+  is_broken = false;
+  run_for(1s);
+  CHECK(get("E199").publish_status == Status::succeeded);
 }
 
 TEST_CASE_METHOD(Probed, "a poison event among good ones is tried 40 times over more than three days") {
