@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "relay/outage_note.hpp"
 #include "service/store_plan.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/outage.hpp"
@@ -32,14 +31,6 @@ class BorrowedTransport final : public ITransport {
   ITransport& inner_;
   bool awaits_handlers_;
 };
-
-OutageWatch::Destination watched_route(const StorePlan& plan) {
-  const RouteOptions& route = plan.served.routes.front();
-  return {Outage::key_of_route(route.pattern), route.name(), plan.gates.front(), route.policy.pause_after,
-          [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit, bool dead) {
-            return has_failed_events(store, pattern, unit, dead);
-          }};
-}
 
 }  // namespace
 
@@ -97,7 +88,7 @@ class SteppedService::Impl {
   const Connectors connectors_;
   const StorePlan plan_{plan_stores(options_, connectors_).front()};
   const std::unique_ptr<IEventRepository> store_{plan_.served.store.connect()};
-  OutageWatch outages_{{watched_route(plan_)}, plan_.log};
+  OutageWatch outages_{plan_.watched_routes(), plan_.log};
   std::optional<std::string> stored_rules_text_;
   std::optional<PlanWithStoreRules> plan_with_rules_;
   std::optional<Relay> relay_;

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "relay/outage_note.hpp"
 #include "rules/ruled_options.hpp"
 #include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"
@@ -166,6 +167,22 @@ std::string StorePlan::partition_group(bool writes_once) const {
     for (const std::string& type : route.event_types) patterns += '\t' + type + '\n';
   }
   return std::to_string(Partitions::hash_of(patterns)) + (writes_once ? "" : " claims");
+}
+
+std::vector<OutageWatch::Destination> StorePlan::watched_routes() const {
+  std::vector<OutageWatch::Destination> watched;
+  for (const RouteOptions& route : served.routes) {
+    watched.push_back(
+        {Outage::key_of_route(route.pattern), route.name(), gates[watched.size()], route.policy.pause_after});
+    // If dead events are cancelled, a failing destination may leave no failed events behind. Taking that for its
+    // recovery would let the next events die too.
+    if (route.policy.cancel_dead || !options.cancel_dead.empty()) continue;
+    watched.back().has_failed_events = [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit,
+                                                                 bool dead) {
+      return has_failed_events(store, pattern, unit, dead);
+    };
+  }
+  return watched;
 }
 
 RunnerOptions StorePlan::runner_options() const {

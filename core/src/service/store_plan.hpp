@@ -7,6 +7,7 @@
 
 #include "service/shared_destination.hpp"
 #include "waybill/detail/transport_store.hpp"
+#include "waybill/outage.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/write_once.hpp"
 
@@ -37,6 +38,7 @@ struct StorePlan {
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool has_shared_destination() const;
   [[nodiscard]] RunnerOptions runner_options() const;
+  [[nodiscard]] std::vector<OutageWatch::Destination> watched_routes() const;
   /// Returns the name under which relays with these routes share partitions, or "" if this one does not.
   [[nodiscard]] std::string partition_group(bool writes_once) const;
   /// Returns what the transports of this store are opened with.

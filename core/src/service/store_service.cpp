@@ -15,7 +15,6 @@
 
 #include "relay/age_limit.hpp"
 #include "relay/gate_state.hpp"
-#include "relay/outage_note.hpp"
 #include "relay/running.hpp"
 #include "runner/predecessors.hpp"
 #include "service/address_check.hpp"
@@ -34,22 +33,6 @@ std::unique_ptr<SubscriptionService> make_subscription_service(const StorePlan& 
       return serve_subscriptions(
           plan, telemetry, [&writing] { writing.wake(); }, sources.may_deliver());
   return std::make_unique<SubscriptionService>();
-}
-
-std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
-  std::vector<OutageWatch::Destination> watched;
-  for (const RouteOptions& route : plan.served.routes) {
-    watched.push_back(
-        {Outage::key_of_route(route.pattern), route.name(), plan.gates[watched.size()], route.policy.pause_after});
-    // If dead events are cancelled, a failing destination leaves no failed events behind, so their absence proves
-    // nothing.
-    if (route.policy.cancel_dead || !plan.options.cancel_dead.empty()) continue;
-    watched.back().has_failed_events = [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit,
-                                                                 bool dead) {
-      return has_failed_events(store, pattern, unit, dead);
-    };
-  }
-  return watched;
 }
 
 ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool is_write_once_relay) {
@@ -80,7 +63,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       routes_(states_of(plan_.served.routes, plan_.options.ordering, plan_.options.dead_head)),
       sampler_(routes_, *plan_.served.telemetry),
       commands_(routes_, plan_.gates, plan_.log),
-      outages_(watched_routes(plan_), plan_.log),
+      outages_(plan_.watched_routes(), plan_.log),
       shared_route_tracker_(plan_),
       registration_(relay_list_entry_, traits_, may_write_once_),
       sources_(plan_, drain),
