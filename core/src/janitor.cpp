@@ -5,8 +5,8 @@
 // both a small device and a busy server, so run_in_adaptive_steps() adapts the size to the time that a step takes. A
 // removal starts gently, and speeds up only if it turns out to have much to do.
 //
-// Cleaners with the same retention elect one of them through a lease in a metadata entry (`turn` is its text). The
-// lease only avoids duplicate work. Nothing depends on it for safety.
+// Cleaners with the same retention elect one of them through a lease in a metadata entry. The lease only avoids
+// duplicate work. Nothing depends on it for safety.
 
 #include "waybill/janitor.hpp"
 
@@ -59,9 +59,9 @@ std::optional<Duration> retention_age_for(Removal removal, const Retention& rete
   return removal == Removal::purge ? retention.purge_after : retention.archive_after;
 }
 
-/// Returns when a turn ends. Its stored text is `END OWNER`.
-Timestamp cleaner_lease_end(const std::string& turn) {
-  return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
+/// Returns when a lease ends. Its stored text is `END OWNER`.
+Timestamp cleaner_lease_end(const std::string& text) {
+  return parse_time(text.substr(0, text.find(' '))).value_or(Timestamp{});
 }
 
 /// Repeats `step` until it does nothing or `rest` returns false, and adds its results to `total`. Steps grow while they
@@ -125,15 +125,15 @@ void Janitor::resign() {
   if (!own_lease_text_.empty()) (void)store_.replace_note(lease_entry_name_, std::exchange(own_lease_text_, {}), "");
 }
 
-// Returns whether another cleaner holds the turn. A turn that ends later than any turn can last was written under a
+// Returns whether another cleaner holds the lease. One that ends later than any lease can last was written under a
 // wrong clock, and is ignored.
-bool Janitor::is_leased_by_other(const std::string& turn) {
+bool Janitor::is_leased_by_other(const std::string& text) {
   const Timestamp now = store_.now();
-  return turn != own_lease_text_ && cleaner_lease_end(turn) > now &&
-         !is_ahead(cleaner_lease_end(turn), now + kMaxCleanerLeaseDuration);
+  return text != own_lease_text_ && cleaner_lease_end(text) > now &&
+         !is_ahead(cleaner_lease_end(text), now + kMaxCleanerLeaseDuration);
 }
 
-// Takes or renews the turn. Returns false if another cleaner has it.
+// Takes or renews the lease. Returns false if another cleaner has it.
 bool Janitor::acquire_or_renew_lease() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxCleanerLeaseDuration);
   const Timestamp end = store_.now() + length;
@@ -150,7 +150,7 @@ bool Janitor::acquire_or_renew_lease() {
   return true;
 }
 
-// Pauses, and renews the turn. Returns false, and ends the pass, if the cleaner is to stop or has lost the turn.
+// Pauses, and renews the lease. Returns false, and ends the pass, if the cleaner is to stop or has lost it.
 bool Janitor::pause_and_renew_lease(Duration pause) {
   is_pass_ended_ = !pause_between_steps_(pause) || !acquire_or_renew_lease();
   return !is_pass_ended_;

@@ -60,9 +60,9 @@ class Janitor {
   void resign();
 
  private:
-  // One of several cleaners reserves the work by a lease, which is kept in a metadata entry. `turn` is that entry's
-  // text. acquire_or_renew_lease() returns false if another cleaner has the lease.
-  [[nodiscard]] bool is_leased_by_other(const std::string& turn);
+  // One of several cleaners reserves the work by a lease, which is kept in a metadata entry.
+  // acquire_or_renew_lease() returns false if another cleaner has the lease.
+  [[nodiscard]] bool is_leased_by_other(const std::string& text);
   [[nodiscard]] bool acquire_or_renew_lease();
   /// Pauses between two steps and renews the lease. Returns false if the pass has to end.
   [[nodiscard]] bool pause_and_renew_lease(Duration pause);

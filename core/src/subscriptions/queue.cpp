@@ -15,6 +15,7 @@ namespace {
 constexpr std::string_view kUnordered = "none";  // These three are stored as SubscriptionProgress::ordering_mode.
 constexpr std::string_view kOrderedBlockOnDead = "block";
 constexpr std::string_view kOrderedSkipDead = "skip";
+
 /// Returns what the state machine of all events (lifecycle.hpp) makes of a claimed delivery. The caller has checked the
 /// lease. A settlement has no next time once the attempts are used up, so their limit is not needed here.
 DeliveryState state_after_settlement(const HeldDelivery& row, const Settlement& settlement, Timestamp now) {

@@ -1,8 +1,8 @@
 // Parses the next events of a file on a second thread while the caller stores the previous ones (double buffering).
 //
-// A "part" is a run of parsed items of about `bytes_per_batch_` bytes. The caller takes items from `current_batch_`,
+// A batch has parsed items of about `bytes_per_batch_` bytes. The caller takes items from `current_batch_`,
 // while the thread fills `next_batch_`, which belongs to it as long as `is_reading_` is set. take_next_batch() swaps
-// the two. The caller reads the first part itself, so a small input starts no thread.
+// the two. The caller reads the first batch itself, so a small input starts no thread.
 
 #include "waybill/transports/detail/read_ahead.hpp"
 
