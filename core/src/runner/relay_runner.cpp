@@ -285,7 +285,7 @@ void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Durati
   const Duration quiet = Pacing{kPausePerWorker * others, Duration{0}, std::min(wait, options_.poll)}.pause_after(took);
   const Duration moment = options_.relay.record_within / 10;
   if (result.looked && result.claimed == 0 && quiet > Duration{0})
-    pause(result.under_way > 0 ? std::min(quiet, moment) : quiet);
+    pause(result.under_way > 0 ? std::min({quiet, moment, worker.step_due_in().value_or(moment)}) : quiet);
   // The first outcome ends the wait, unless it is due for recording very soon. The worker then waits until it is due,
   // so that further outcomes share the commit.
   for (bool has_outcomes = false;; has_outcomes = true) {
