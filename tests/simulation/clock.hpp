@@ -36,6 +36,7 @@ struct Process : test::VirtualTime::Group {
   int relay{kNoRelay};  ///< Relays are numbered from 0.
   Duration skew{0};     ///< Its clock is wrong by so much.
   bool is_killed{false};
+  bool has_ended{false};
   Duration hindered_until{-kNever};  ///< Until then it was frozen, was stopping, or had trouble with the store.
   Duration counts_steps_since{0};
   int steps{0};

@@ -7,6 +7,22 @@
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::simulation {
+namespace {
+
+/// Leases are renewed after a third of their length. For as long as clocks differ by more than the rest, one relay
+/// takes another's leases for expired.
+bool are_clocks_too_far_apart(const World& world) {
+  Duration behind{0};
+  Duration ahead{0};
+  for (const Process& one : world.processes) {
+    if (one.is_killed || one.has_ended) continue;
+    behind = std::min(behind, one.skew);
+    ahead = std::max(ahead, one.skew);
+  }
+  return ahead - behind >= world.scenario.lease * 2 / 3;
+}
+
+}  // namespace
 
 void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now) {
   const Scenario& scenario = world_.scenario;
@@ -48,7 +64,8 @@ void Deliveries::leave_line(Owed& one) {
 
 void Deliveries::begun(Owed& one) {
   // A relay that has lost its lease, or the answer of the store, can't know that the event was recorded as delivered.
-  const bool is_disturbed = world_.disturbed_until + 2 * world_.scenario.lease >= one.first_begun;
+  const bool is_disturbed =
+      world_.disturbed_until + 2 * world_.scenario.lease >= one.first_begun || are_clocks_too_far_apart(world_);
   demand(!one.is_delivered || is_disturbed, "repeated",
          [&] { return one.event_no + " is sent again after its delivery, though nothing has failed"; });
   demand(elapsed() >= one.due || world_.clock->disturbances() != 0, "early",

@@ -212,6 +212,8 @@ std::optional<double> FlowJudge::used_share() const {
   const std::optional<double> most = receiver_.most_in_a_second();
   const bool has_long_requests = receiver_.slow != 0 || (receiver_.flaky != 0 && receiver_.when_flaky.hangs()) ||
                                  (receiver_.when_bad && receiver_.when_bad->hangs());
+  // Deliveries expire unseen, and would still be counted as a backlog.
+  if (plan_.max_age) return std::nullopt;
   if (!most || has_long_requests || backlog_time_ < kShortestBacklog || plan_.slots == 0) return std::nullopt;
   const Seconds request = receiver_.usual * 3 / 4 + 3 * world_.scenario.store_takes;
   const double possible = std::min(*most, static_cast<double>(plan_.slots) / request.count());

@@ -50,13 +50,14 @@ ServiceOptions RelayProcess::options(Process& process) const {
                          .lease = scenario.lease,
                          .poll = scenario.poll,
                          .recovery = scenario.recovery_interval,
-                         .cancel_dead = {std::string(kCancelledType) + "*"},
                          .critical = {"*_VITAL"},
                          .overlap = scenario.overlap,
                          .partitions = scenario.partitions,
                          .owner = process.caller.name,
                          .write_once = scenario.write_once,
                          .named = {"write-once"}};
+  // Only they write such events. Without the option, a destination also stops failing when no failed event is left.
+  if (scenario.has_untidy_producers) options.cancel_dead = {std::string(kCancelledType) + "*"};
   if (!scenario.has_preset()) {
     options.batch = scenario.batch;
     options.ordering = scenario.ordering;
@@ -108,7 +109,7 @@ void RelayProcess::live(Life& life) {
   world_.tell([] { return "is gone"; });
   world_.auditor.gone(life.process.caller);
   life.service = nullptr;
-  life.has_ended = true;
+  life.process.has_ended = true;
   world_.notify();
 }
 

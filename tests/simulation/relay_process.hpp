@@ -22,7 +22,7 @@ class RelayProcess {
   void stop(bool for_good = false);
   /// Returns its present life, or the last one.
   [[nodiscard]] Process& process() { return lives_.back().process; }
-  [[nodiscard]] bool is_running() const { return !lives_.back().has_ended && !lives_.back().process.is_killed; }
+  [[nodiscard]] bool is_running() const { return !lives_.back().process.has_ended && !lives_.back().process.is_killed; }
   /// Returns what it shows of its routes, as in its metrics. It must not be frozen.
   [[nodiscard]] std::vector<RouteStatus> routes() const;
 
@@ -31,7 +31,6 @@ class RelayProcess {
     Process& process;
     RelayService* service{nullptr};
     bool must_stop{false};
-    bool has_ended{false};
     std::thread thread{};
   };
 

@@ -112,6 +112,21 @@ TEST_CASE("a subscription whose retries are held does not wake for each one that
   (void)require_right(Scenario::draw(100141), memory_store());
 }
 
+// As above, with the pause in Runner::wait_for_work().
+TEST_CASE("a worker that pauses after an empty claim still records its outcomes in time") {
+  for (const std::uint64_t seed : {1240U, 4427U}) {
+    const Scenario scenario = Scenario::draw(seed);
+    REQUIRE(scenario.workers > 1);
+    (void)require_right(scenario, memory_store());
+  }
+}
+
+TEST_CASE("a subscription is no longer shown as failing once its failed deliveries have expired") {
+  const Scenario scenario = Scenario::draw(1755);
+  REQUIRE((scenario.destinations.back().max_age && !scenario.destinations.back().receiver.outages.empty()));
+  (void)require_right(scenario, memory_store());
+}
+
 TEST_CASE("long outages and large backlogs are served within the bounds", "[slow]") {
   (void)require_right(test_rounds(50), memory_store(),
                       [](const Scenario& one) { return !is_short(one) && one.length() < 6h && !one.awaits_deaths; });
