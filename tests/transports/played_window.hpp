@@ -2,6 +2,7 @@
 // A window that a test fills and looks into while a sender works.
 
 #include <algorithm>
+#include <functional>
 #include <list>
 #include <map>
 #include <string>
@@ -43,12 +44,14 @@ class PlayedWindow final : public IWindow {
     return next == entries_.end() ? nullptr : next->begin();
   }
   void end(BegunEvent& delivery, Outcome outcome) override {
+    if (on_end) on_end(outcome);
     ended[delivery.event->event_no] = std::move(outcome);
     entries_.erase(find(delivery));
   }
   void put_back(BegunEvent& delivery) override { find(delivery)->has_begun = false; }
 
   std::map<std::string, Outcome> ended;  ///< The keys are event numbers.
+  std::function<void(const Outcome&)> on_end;
 
  private:
   struct Entry {

@@ -4,6 +4,7 @@
 #include <future>
 #include <zmq.hpp>
 
+#include "transports/played_window.hpp"
 #include "transports/sample_events.hpp"
 #include "transports/zmq_ack_bed.hpp"
 #include "transports/zmq_fixture.hpp"
@@ -183,6 +184,33 @@ TEST_CASE("a subscriber that dies with events in hand is away at once") {
     CHECK(outcomes.get().front().kind == Outcome::Kind::unavailable);
   };
   CHECK(can_end_within(4s, dies));  // A hello would be missed after 5 s.
+}
+
+TEST_CASE("a subscriber that connects just as the relay finds it away costs no attempt") {
+  AckBed bed({"a"});
+  PlayedWindow window;
+  for (const Event& event : sample_events(2)) window.add(event);
+  {
+    std::atomic<bool> may_take{false};
+    const Member first(bed.url(), "a", [&](const ReceivedEvent& event) {
+      if (event.event_no == "E0") (void)eventually([&] { return may_take.load(); });
+      if (event.event_no == "E1") throw std::runtime_error("not now");
+    });
+    bed.wait_for_members();
+    bed.transport->window_sender()->advance(window, 0s);
+    may_take = true;
+    REQUIRE(eventually([&] { return first.refused > 0; }));
+  }
+  std::this_thread::sleep_for(1s);  // It is away after half of that.
+  // The transport reports E0 after it has found the subscriber away, and before it gives up on E1.
+  std::optional<Member> second;
+  window.on_end = [&](const Outcome& outcome) {
+    if (outcome.kind != kDelivered || second) return;
+    second.emplace(bed.url(), "a");
+    CHECK(eventually([&] { return !second->numbers().empty(); }));
+  };
+  REQUIRE(window.run_until_ended(*bed.transport, "E1"));
+  CHECK(window.ended.at("E1").kind != Outcome::Kind::retry);
 }
 
 TEST_CASE("names that were used once do not keep others out") {

@@ -53,7 +53,7 @@ AckNews AckServer::await(Duration wait) {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, wait, [this] { return woken_ || !news_.delivered.empty() || is_stuck(); });
   woken_ = false;
-  return {std::exchange(news_.delivered, {}), is_stuck(), news_.progress_at};
+  return {std::exchange(news_.delivered, {}), is_stuck(), news_.progress_at, who_is_away()};
 }
 
 void AckServer::wake() {
@@ -62,15 +62,14 @@ void AckServer::wake() {
   changed_.notify_all();
 }
 
-AckFailure AckServer::give_up() {
+std::string AckServer::give_up() {
   const std::lock_guard lock(mutex_);
-  AckFailure failure{who_is_away(), {}};
+  std::string missing;
   for (const auto& [name, peer] : peers_)
-    if (first_open(peer) < first_sequence_ + std::ssize(items_))
-      failure.missing += (failure.missing.empty() ? "" : ", ") + name;
+    if (first_open(peer) < first_sequence_ + std::ssize(items_)) missing += (missing.empty() ? "" : ", ") + name;
   drop_first(items_.size());
   news_.delivered.clear();
-  return failure;
+  return missing;
 }
 
 void AckServer::run() {

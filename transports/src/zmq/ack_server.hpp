@@ -30,12 +30,9 @@ struct AckNews {
   /// When the first open item last was delivered, or a subscriber got further with items that were given up, which it
   /// has to work through before the open ones.
   std::chrono::steady_clock::time_point progress_at{};
-};
-
-/// Why items were still open when they were given up.
-struct AckFailure {
-  std::string away;     ///< why nothing more could come; empty: they are there, and did not acknowledge
-  std::string missing;  ///< who has not acknowledged everything
+  /// Says who is away, or is empty if all who must acknowledge are there. It is read together with `is_stuck`, since a
+  /// subscriber that connects a moment later must not be blamed for items that it never had.
+  std::string away{};
 };
 
 /// Its methods are for one thread at a time, but for wake(); all else happens in a thread of its own.
@@ -52,8 +49,9 @@ class AckServer {
   /// Waits up to `wait` for an item to be delivered, for the open ones to be stuck, or for wake().
   [[nodiscard]] AckNews await(Duration wait);
   void wake();
-  /// Forgets all items, also those that were delivered since the last await().
-  AckFailure give_up();
+  /// Forgets all items, also those that were delivered since the last await(). Returns the names of the subscribers
+  /// that have not acknowledged everything.
+  std::string give_up();
   [[nodiscard]] const std::string& endpoint() const { return listener_.endpoint(); }
   [[nodiscard]] const std::string& epoch() const { return epoch_; }
 

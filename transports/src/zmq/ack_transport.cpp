@@ -56,9 +56,10 @@ class ZmqAckTransport final : public ITransport, private ISender {
     if (sent_.empty()) return;
     const Sent& first = sent_.begin()->second;
     if (is_delivery_interrupted())
-      give_up(window, "the relay stopped");
+      give_up(window, news.away, "the relay stopped");
     else if (news.is_stuck || Clock::now() >= first.deadline)
-      give_up(window, news.progress_at > first.deadline - first.delivery->budget / 2 ? "its time was up" : "");
+      give_up(window, news.away,
+              news.progress_at > first.deadline - first.delivery->budget / 2 ? "its time was up" : "");
   }
 
   /// Subscribers get the events in the store's order, so the aggregates are merged by id.
@@ -94,17 +95,17 @@ class ZmqAckTransport final : public ITransport, private ISender {
   }
 
   /// Subscribers take events in their order, so only the first that is missing costs an attempt: those behind it may
-  /// never have had their turn. With an `excuse`, none does.
-  void give_up(IWindow& window, const std::string& excuse) {
-    const transports::AckFailure failure = server_.give_up();
+  /// never have had their turn. None does if a subscriber was `away`, or with an `excuse`.
+  void give_up(IWindow& window, const std::string& away, const std::string& excuse) {
+    const std::string missing = server_.give_up();
     bool blamed = false;
     for (const auto& [sequence, sent] : std::exchange(sent_, {})) {
-      if (!failure.away.empty())
-        window.end(*sent.delivery, Outcome::unavailable(failure.away));
+      if (!away.empty())
+        window.end(*sent.delivery, Outcome::unavailable(away));
       else if (!excuse.empty())
         window.end(*sent.delivery, Outcome::not_attempted(excuse));
       else if (!std::exchange(blamed, true))
-        window.end(*sent.delivery, Outcome::retry("not acknowledged in time by " + failure.missing));
+        window.end(*sent.delivery, Outcome::retry("not acknowledged in time by " + missing));
       else
         window.end(*sent.delivery, Outcome::not_attempted("it waited behind an event that was not acknowledged"));
     }
