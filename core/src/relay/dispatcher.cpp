@@ -41,7 +41,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       random_(std::move(random)),
       log_(std::move(log)),
       store_clock_(std::move(store_clock)),
-      store_default_max_attempts_(store.default_attempts) {
+      store_default_max_attempts_(store.default_attempts),
+      age_limit_(store) {
   require(!routes_.empty(), "a relay needs at least one destination");
   require(options_.claim.limit > 0, "the batch must be at least 1");
   require(!options_.claim.owner.empty(), "the relay needs an owner name");
@@ -52,7 +53,6 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
     require(!route.budget || (*route.budget > Duration{0} && *route.budget <= options_.delivery_budget),
             "a route's deadline may not be longer than two thirds of the lease");
     require(!route.max_age || *route.max_age > Duration{0}, "a route's max_age must be longer than 0");
-    if (route.max_age) age_limit_.emplace(store);
   }
   if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kMaxRelayClaimBytes;
   require(!options_.on_work || (options_.stopwatch && options_.on_outcomes),
@@ -118,9 +118,9 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   request.routes.clear();
   request.probe = true;
   was_delivery_forbidden_ = stop_.is_delivery_suspended();
-  observe_store_clock(now);
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
+    if (route.max_age) observe_store_clock(now);
     const RouteWindow::ClaimCapacity room = route.transport && !is_stopping() && !was_delivery_forbidden_
                                                 ? windows_[at].claim_capacity()
                                                 : RouteWindow::ClaimCapacity{};
@@ -201,7 +201,7 @@ bool Dispatcher::accept_claimed_events(std::vector<Event> claimed, Passes passes
 }
 
 void Dispatcher::observe_store_clock(Timestamp now) {
-  if (age_limit_ && options_.stopwatch) age_limit_->observe_clock(now, options_.stopwatch());
+  if (options_.stopwatch) age_limit_.observe_clock(now, options_.stopwatch());
 }
 
 // The event is rejected and cancelled in one step, as with `cancel_dead`. That counts an attempt, which is how
@@ -209,14 +209,14 @@ void Dispatcher::observe_store_clock(Timestamp now) {
 void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now,
                                 PendingSettlements& done) {
   const std::optional<Duration> max_age = routes_[route].max_age;
-  if (!max_age || !age_limit_) return;
+  if (!max_age) return;
   observe_store_clock(now);
-  std::erase_if(events, [&, &ages = *age_limit_, most = *max_age](const Event& event) {
-    if (ages.age_of(event, now) <= most || is_critical(options_, event.event_type)) return false;
+  std::erase_if(events, [&, most = *max_age](const Event& event) {
+    if (age_limit_.age_of(event, now) <= most || is_critical(options_, event.event_type)) return false;
     done.add({token_of(event), Command::reject, {}, std::string(kOlderThanMaxAge), true, routes_[route].name}, route,
              event.event_type);
     done.event_infos.back().is_too_old = true;
-    ages.record_settlement(event, done.settlements.back(), now);
+    age_limit_.record_settlement(event, done.settlements.back(), now);
     return true;
   });
 }
@@ -265,9 +265,9 @@ void Dispatcher::collect_route_settlements(std::size_t route, Timestamp now, Pen
     for (const Outcome& outcome : ended.outcomes) adaptive_claim_limit_ += is_untried(outcome) ? -1 : 0.5;
     const std::size_t first = done.settlements.size();
     outcome_settlers_[route].settle_outcomes(ended, zero, done);
-    if (!age_limit_ || !routes_[route].max_age) continue;
-    for (std::size_t at = 0; at < ended.events.size(); ++at)
-      age_limit_->record_settlement(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended_at);
+    if (routes_[route].max_age)
+      for (std::size_t at = 0; at < ended.events.size(); ++at)
+        age_limit_.record_settlement(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended_at);
   }
 }
 

@@ -92,7 +92,7 @@ class Dispatcher {
   LogSink log_;
   Clock store_clock_;
   std::vector<std::int32_t> store_default_max_attempts_;  ///< See StoreTraits.
-  std::optional<AgeLimit> age_limit_;                     ///< It is set if a route has a max_age.
+  AgeLimit age_limit_;                                    ///< It is used for routes that have a max_age.
   StopRequest stop_;
   bool was_delivery_forbidden_{false};                ///< RelayOptions::may_deliver has forbidden the last claim.
   std::deque<OutcomeSettler> outcome_settlers_;       ///< There is one for each route.

@@ -100,7 +100,6 @@ void FlowControl::note_not_sent(const DeliveryStart& tried) noexcept {
 void FlowControl::record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                                  SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
   note_not_sent(tried);
-  if (outcome.kind == Kind::not_attempted) return;
   sender_slots_ = tried.sender_slots;
   slow_start_limit_ = slow_start_limit_ < sender_slots_ ? slow_start_limit_ + 1 : kUnlimited;
   if (outcome.kind == Kind::unavailable) {
@@ -282,9 +281,9 @@ void FlowControl::try_now(Timestamp now) noexcept {
 // The claim has overwritten the time of the last attempt, so that time is worked out from the due time and the delay.
 bool FlowControl::has_success_since_last_failure(const Event& event, const Outcome& outcome,
                                                  const FlowSettings& settings) const {
-  if (!event.fail_reason || !event.next_retry_time) return false;
+  if (!is_retry(event)) return false;
   const Duration delay = std::max(settings.retry_policy->delay(event.retry_count, 1), outcome.retry_after.value_or(0s));
-  return last_delivery_time() >= *event.next_retry_time + settings.clock_offset - delay;
+  return last_delivery_time() >= event.next_retry_time.value_or(Timestamp{}) + settings.clock_offset - delay;
 }
 
 // Events that have failed while others were delivered weigh less, so that three bad events in a quiet hour don't look

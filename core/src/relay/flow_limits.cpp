@@ -45,7 +45,7 @@ double FlowControl::max_sender_rate(const DeliveryStart& tried) const noexcept {
 // A limit for the whole endpoint refuses events by chance, and so rarely the same one three times. An event that is
 // refused so often has a limit of its own, such as its customer's. The cut that it caused is then undone.
 void FlowControl::note_overload(unsigned repeats, const DeliveryStart& tried, SequencedTime now) noexcept {
-  if (!tried.supports_pacing || last_delivery_.sequence_number == 0) return;
+  if (!tried.supports_pacing) return;
   if (repeats > 1) rate_limit_ /= kLimitCutFactor;
   if (repeats == 0 && tried.started_at.sequence_number > last_rate_cut_seq_ &&
       last_delivery_.sequence_number > last_rate_cut_seq_) {
@@ -74,7 +74,6 @@ void FlowControl::cut_concurrency(std::size_t load, const char* reason, Sequence
 }
 
 void FlowControl::raise_limits(const DeliveryStart& tried, Timestamp now) noexcept {
-  if (rate_limit_ == kNoLimit && concurrency_limit_ == kNoLimit) return;
   const double most = kMaxLimitGrowthPerRoundTrip / static_cast<double>(tried.in_flight_count);
   rate_limit_ *= 1 + std::min(most, std::clamp(kRateGainPerAnswer / rate_limit_, kMinRateGrowth, kMaxRateGrowth));
   if (now >= concurrency_frozen_until_)
