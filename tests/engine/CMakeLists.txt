@@ -1,12 +1,15 @@
 # The engine (breaker, relay, runner, appender) on the in-memory store, in virtual time.
 waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
+  age_limit_test.cpp
   appender_test.cpp
   blame_test.cpp
   breaker_test.cpp
   claim_cost_test.cpp
+  destination_flow_test.cpp
   endpoint_test.cpp
   engine_fixture.cpp
   error_code_test.cpp
+  failure_run_test.cpp
   flow_control_test.cpp
   gate_test.cpp
   id_set_test.cpp
@@ -15,6 +18,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   order_property_test.cpp
   outage_test.cpp
   probing_test.cpp
+  window_parts_test.cpp
   window_test.cpp
   receiving_test.cpp
   relay_test.cpp
@@ -43,3 +47,4 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   write_once_test.cpp
   write_once_window_test.cpp
   write_once_cancel_test.cpp)
+target_include_directories(waybill_engine_tests PRIVATE "${PROJECT_SOURCE_DIR}/core/src")

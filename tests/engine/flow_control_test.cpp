@@ -1,6 +1,6 @@
 // The rules of one endpoint, one by one. tests/simulation judges what they add up to.
 
-#include "../../core/src/relay/flow_control.hpp"
+#include "relay/flow_control.hpp"
 
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
@@ -404,6 +404,59 @@ TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower t
     send(failed(fresh()), Outcome::delivered(), 2s, 16);
   }
   CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "a retry that succeeds long after two outages does not lower the concurrency") {
+  Event victim;
+  send_new(1);
+  for (int outage = 0; outage < 2; ++outage) {
+    send(victim = fresh(), doubtful(), 0s, 9);
+    send(fresh(), doubtful(), 5s, 16);
+    send_new(1, Outcome::delivered(), 0s);
+  }
+  now += 5s;
+  send(failed(victim), Outcome::delivered());
+  CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "refused connections and known poison events do not count towards sixteen failures") {
+  SECTION("connections") { send_new(20, Outcome::unavailable("refused")); }
+  SECTION("poison") {
+    for (int count = 0; count < 20; ++count) send(failed(fresh(), 5), Outcome::retry("HTTP 500"));
+  }
+  send_new(1, Outcome::retry("HTTP 500"));
+  CHECK(flow.retry_limit(now, settings) == kUnlimited);
+}
+
+TEST_CASE_METHOD(Flowing, "three scheduled events, or three with their own max_retry_count, make an endpoint failing") {
+  const bool is_scheduled = GENERATE(false, true);
+  send_new(1);
+  for (int count = 0; count < 3; ++count) {
+    Event event = is_scheduled ? fresh() : failed(fresh(), 2);
+    event.next_retry_time = now - 1min;
+    if (!is_scheduled) event.max_retry_count = 8;
+    send(event, Outcome::retry("HTTP 500"));
+  }
+  CHECK(flow.condition() == DestinationCondition::failing);
+}
+
+TEST_CASE_METHOD(Flowing, "the first overload answer in a batch neither lowers the rate nor is blamed on its event") {
+  Sent refused = begin(fresh());
+  refused.tried.supports_pacing = false;
+  send_new(1);
+  end(refused, overload());
+  CHECK(flow.repeated_refusals_of(refused.event) == 0);
+  CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "claims for a healthy endpoint set no timer") {
+  flow.note_claim(now, settings);
+  CHECK_FALSE(flow.down_expires_at());
+}
+
+TEST_CASE_METHOD(Flowing, "without a preset, an event whose refusals were forgotten keeps its due time") {
+  settings.probing_rules = {};
+  CHECK_FALSE(flow.uncharged_retry_delay(fresh(), doubtful(), settings));
 }
 
 TEST_CASE_METHOD(Flowing, "failures recorded by another relay throttle this relay's retries until a success") {

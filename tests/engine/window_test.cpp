@@ -138,6 +138,15 @@ TEST_CASE_METHOD(Windowed, "many events queued behind a slow one in its aggregat
   CHECK_FALSE(slots.has_begun("follower0"));
 }
 
+TEST_CASE_METHOD(Windowed, "a few events behind a slow one stay claimed while they keep no other event out") {
+  warm_up();
+  append(make_event("slow", "orders", "hot"));
+  append_each("follower", 3, "hot");
+  run();
+  run_for(1s);
+  CHECK(count(Status::in_progress) == 4);
+}
+
 TEST_CASE_METHOD(Windowed,
                  "without order, events queued behind a hanging one in its aggregate do not block other aggregates") {
   options.claim.ordering = Ordering::none;
