@@ -222,7 +222,7 @@ MUTANTS = [
            code=[(FLOW, "  end_failure_run(is_failure_run_stored_ ?",
                   "  if (!MUTANT) end_failure_run(is_failure_run_stored_ ?")]),
     Mutant("a rate is never lowered", "waste capacity", among=f"{LIMITED} == Capacity::Kind::rate",
-           code=[(LIMITS, "if (!tried.supports_pacing ||", "if (MUTANT || !tried.supports_pacing ||")]),
+           code=[(LIMITS, "if (!tried.supports_pacing)", "if (MUTANT || !tried.supports_pacing)")]),
     Mutant("a queue is never noticed", "waste delay capacity", among=f"{LIMITED} == Capacity::Kind::workers",
            code=[(LIMITS, "return settings.timeout > 0s && tried.in_flight_count",
                   "return !MUTANT && settings.timeout > 0s && tried.in_flight_count")]),
