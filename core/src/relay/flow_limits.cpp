@@ -74,6 +74,7 @@ void FlowControl::cut_concurrency(std::size_t load, const char* reason, Sequence
 }
 
 void FlowControl::raise_limits(const DeliveryStart& tried, Timestamp now) noexcept {
+  if (rate_limit_ == kNoLimit && concurrency_limit_ == kNoLimit) return;
   const double most = kMaxLimitGrowthPerRoundTrip / static_cast<double>(tried.in_flight_count);
   rate_limit_ *= 1 + std::min(most, std::clamp(kRateGainPerAnswer / rate_limit_, kMinRateGrowth, kMaxRateGrowth));
   if (now >= concurrency_frozen_until_)

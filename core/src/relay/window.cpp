@@ -424,6 +424,7 @@ void Window::give_back(Entry& entry, Duration now) {
 }
 
 void Window::release_waiting_events(Claim& claim, Duration now) {
+  if (claim.open_event_count == 0) return;
   for (Entry& entry : claim.entries) give_back(entry, now);
 }
 
