@@ -84,7 +84,8 @@ class Ci(unittest.TestCase):
     def test_a_failing_stage_does_not_stop_the_run_and_is_reported_last(self):
         done = self.call(".ci/run", "lint", "quick", FAILING="tools/lint ")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.* s in all\nFAILED [^\n]*tools/lint\n")
+        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.ci/run: FAILED [^\n]*tools/lint\n"
+                                      r"\n.ci/run: \d+ s in all\nFAILED [^\n]*tools/lint\n")
 
     def test_the_last_lines_name_the_failed_tests_and_a_file_with_the_whole_output(self):
         self.calls("quick")
