@@ -96,7 +96,7 @@ TEST_CASE("a worker is told to wait while a probe is under way, even if the prob
   CHECK(gate.next_time(later) > later);
 }
 
-TEST_CASE("at most 1,000 event types without a handler are shown, also if nobody is told of them") {
+TEST_CASE("at most 1,000 event types without a handler are counted, also by a gate without a callback") {
   Gate gate;
   gate.take_only({"PAID"}, {});
   for (const Timestamp now : {kNow, kNow + 1s}) {

@@ -66,7 +66,7 @@ TEST_CASE_METHOD(BareWindow, "a delivery that outlasts its claim's deadline is r
   CHECK_FALSE(window.release_overdue_events());
 }
 
-TEST_CASE_METHOD(BareWindow, "a window returns only the outcomes of events that it has borrowed") {
+TEST_CASE_METHOD(BareWindow, "for borrowed events, a window returns the outcomes but not the events") {
   const std::vector<Event> events = events_of({"a", "b"});
   window.add_borrowed(events, {});
   window.end(*window.begin_next(), Outcome::delivered());

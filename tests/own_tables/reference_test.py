@@ -46,8 +46,8 @@ def insert(table, number, aggregate="1", age=0, clock="NOW()", **more):
     """Returns the INSERT that the application made `age` seconds ago. Its payload has the number, and the values of
     `more` are SQL.
 
-    The id is as old as the row. Consecutive ids with times that lie seconds apart come only from the database's
-    counter, and `doctor` warns of those.
+    The id is as old as the row, since `doctor` takes consecutive ids whose times lie seconds apart for those of the
+    database's counter, and warns.
     """
     written = f"{clock} - INTERVAL {age} SECOND"
     payload = repr(json.dumps({"n": number, "of": aggregate}))

@@ -56,7 +56,8 @@ ServiceOptions RelayProcess::options(Process& process) const {
                          .owner = process.caller.name,
                          .write_once = scenario.write_once,
                          .named = {"write-once"}};
-  // Only they write such events. Without the option, a destination also stops failing when no failed event is left.
+  // Only untidy producers write that type. The option is left out elsewhere, since it turns off the rule that a
+  // destination stops failing when no failed event is left.
   if (scenario.has_untidy_producers) options.cancel_dead = {std::string(kCancelledType) + "*"};
   if (!scenario.has_preset()) {
     options.batch = scenario.batch;

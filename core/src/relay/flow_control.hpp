@@ -141,7 +141,7 @@ class FlowControl {
   void note_delivery_start(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
   /// Records that the event was not sent after all. If it was the probe, another event may take its place.
   void note_not_sent(const DeliveryStart& tried) noexcept;
-  /// Records the outcome of an event that was sent. Without a `weight`, that follows from the event's earlier failures.
+  /// Records the outcome of an event that was sent. By default, `weight` follows from the event's earlier failures.
   void record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                       const FlowSettings& settings, std::optional<FailureWeight> weight = {});
   /// Records that the receiver has answered, which ends a pause. It is also called on the whole destination when one of
