@@ -60,6 +60,13 @@ int sync(sqlite3_file* file, int flags) {
   return code != SQLITE_OK ? code : known(file).below->xSync(file, flags);
 }
 
+int shm_lock(sqlite3_file* file, int first, int count, int flags) {
+  constexpr int kWriteLock = 0;
+  const int code = known(file).below->xShmLock(file, first, count, flags);
+  if (first == kWriteLock && flags == (SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE)) active->after_write_unlock();
+  return code;
+}
+
 int remove(sqlite3_vfs*, const char* name, int sync_folder) {
   active->before_remove(name, sync_folder != 0);
   return original->xDelete(original, name, sync_folder);
@@ -77,6 +84,7 @@ int open(sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out
   mine->methods.xWrite = &write;
   mine->methods.xTruncate = &truncate;
   mine->methods.xSync = &sync;
+  mine->methods.xShmLock = &shm_lock;
   mine->path = name == nullptr ? "" : name;
   mine->is_journal = (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)) != 0;
   if ((flags & SQLITE_OPEN_MAIN_DB) != 0) mine->kind = FaultVfs::File::database;

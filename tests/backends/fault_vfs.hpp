@@ -37,6 +37,8 @@ class FaultVfs {
   void on_database_write(std::function<void()> hook) { hook_ = std::move(hook); }
   /// Runs before each sync of a WAL.
   void on_wal_sync(std::function<void()> hook) { sync_hook_ = std::move(hook); }
+  /// Runs each time that a connection has released the write lock of a WAL, which is when another writer may come in.
+  void on_write_unlock(std::function<void()> hook) { unlock_hook_ = std::move(hook); }
   /// Tells `cache` of all files that are opened from now on, and of what changes them; nullptr: nobody.
   void tell(WriteCache* cache) { cache_ = cache; }
   /// Runs before each change of a file takes effect: a write, a truncation, a sync, a removal.
@@ -52,6 +54,9 @@ class FaultVfs {
   [[nodiscard]] int before_truncate(const OpenFile& file, std::int64_t size);
   [[nodiscard]] int before_sync(const OpenFile& file);
   void before_remove(const std::string& path, bool sync_folder);
+  void after_write_unlock() const {
+    if (unlock_hook_) unlock_hook_();
+  }
 
  private:
   static constexpr int kNever = -1;
@@ -69,6 +74,7 @@ class FaultVfs {
   std::function<void()> hook_;
   std::function<void()> sync_hook_;
   std::function<void()> change_hook_;
+  std::function<void()> unlock_hook_;
   WriteCache* cache_{nullptr};
   std::pair<std::string, std::int64_t> bad_block_;
 };

@@ -5,6 +5,7 @@
 #include <optional>
 #include <random>
 
+#include "backends/fault_vfs.hpp"
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "backends/without_dbstat.hpp"
@@ -367,6 +368,45 @@ TEST_CASE("room: a running relay keeps room on a full disk for a program that ru
       }
     }));
   CHECK(device.stats().of(Status::pending) > 40);
+}
+
+// On a busy machine, the program may get the lock at any of these moments. Here it gets it at each, or at every second.
+TEST_CASE("room: a program that inserts whenever the write lock is free does not jam a store on a full disk") {
+  const auto disk = SmallDisk::make(kDiskSize);
+  if (disk == nullptr) return skip("mounting is not allowed here");
+  const std::string profile = GENERATE("", "&profile=device");
+  const std::size_t bytes = GENERATE(8000U, 50'000U);
+  const int unlocks_per_turn = GENERATE(1, 2);
+  CAPTURE(profile, bytes, unlocks_per_turn);
+  FaultVfs files;
+  BoundedDevice device("max_bytes=64MiB&on_full=drop_oldest" + profile, disk->path());
+  device.application->exec("PRAGMA wal_autocheckpoint = 0");
+  std::size_t inserted = 0;
+  bool is_inserting = false;
+  const auto insert_until_full = [&] {
+    is_inserting = true;
+    (void)code_of([&] {
+      for (;; ++inserted) device.insert(device.next_events(1, bytes).front());
+    });
+    is_inserting = false;
+  };
+  int unlocks = 0;
+  files.on_write_unlock([&] {
+    if (is_inserting) return;
+    // Whatever the program writes into the free space, the reserve has the room to move it into the file.
+    CHECK(fs::file_size(device.file.path().string() + "-reserve") >= fs::space(disk->path()).available);
+    if (++unlocks % unlocks_per_turn == 0) insert_until_full();
+  });
+  while (inserted * bytes < 12'000'000) {  // That is three times the disk.
+    const std::size_t before = inserted;
+    device.store->care()->tend_file();
+    insert_until_full();
+    REQUIRE(inserted > before);
+  }
+  files.on_write_unlock(nullptr);
+  const Stats stats = device.stats();
+  CHECK(stats.of(Status::pending) + stats.dropped == inserted);
+  CHECK(deliver_all(*device.store).size() == stats.of(Status::pending));
 }
 
 TEST_CASE("room: a store without a limit keeps its delivered events on a full disk") {

@@ -136,8 +136,10 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
   // A failed commit releases the write lock, and another writer may then use the same offsets. So its buffer is
   // discarded.
   static int lock(sqlite3_file* file, int first, int count, int flags) {
-    if (BatchedIo& io = of(file).io; first == kWalWriteLock && io.current_work_ == Work::commit)
+    if (BatchedIo& io = of(file).io; first == kWalWriteLock && (flags & SQLITE_SHM_UNLOCK) != 0) {
       io.buffered_byte_count_ = 0;
+      if (io.before_write_unlock_) std::exchange(io.before_write_unlock_, nullptr)();
+    }
     return forward<&sqlite3_io_methods::xShmLock, int>(file, first, count, flags);
   }
 

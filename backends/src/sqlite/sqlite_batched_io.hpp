@@ -6,6 +6,7 @@
 #include <SQLiteCpp/Database.h>
 #include <sqlite3.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -17,6 +18,11 @@ class BatchedIo {
  public:
   /// Call it once. Throws SQLite::Exception.
   [[nodiscard]] std::unique_ptr<SQLite::Database> open(const std::string& path, int flags);
+
+  /// Runs `action` once, just before the connection next releases the WAL's write lock. Only a VFS sees that moment,
+  /// since SQLite rolls a transaction back by itself when a statement or a commit finds the disk full. `action` runs
+  /// inside SQLite, so it must neither throw nor use the connection, except for the methods of its open files.
+  void before_write_unlock(std::function<void()> action) { before_write_unlock_ = std::move(action); }
 
   /// What the connection is doing. Writes are joined only during a commit or a checkpoint, because there a delayed
   /// error still fails the whole work before others can see it.
@@ -50,6 +56,7 @@ class BatchedIo {
   sqlite3_vfs vfs_{};
   sqlite3_vfs* underlying_vfs_{nullptr};
   Work current_work_{Work::other};
+  std::function<void()> before_write_unlock_;
   /// Its first `buffered_byte_count_` bytes have yet to be written to `buffered_file_`, at `buffered_offset_`.
   std::unique_ptr<char[]> write_buffer_;
   int buffered_byte_count_{0};

@@ -366,6 +366,7 @@ void Connection::set_pragmas() {
     enter_wal_mode(handle(), options_.busy_timeout, doing);
   page_size_ = statements_.integer("PRAGMA page_size");
   if (device) run("PRAGMA secure_delete = FAST");  // some builds write zeros over each page that is freed
+  zeroes_freed_pages_ = statements_.integer("PRAGMA secure_delete") == 1;
   set_durability(options_.durability);
   // The WAL shrinks to this size when it starts over after a checkpoint; that of a bounded store to what is in it, so
   // that its size on disk is what counts.
@@ -378,24 +379,23 @@ void Connection::set_pragmas() {
   sqlite3_wal_hook(handle(), &Connection::on_wal, this);
 }
 
-void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
-                           const std::function<void()>& take_room) {
+void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& give_room, const TakeRoom& take_room) {
   if (!close_gate(wait_for_lock)) return;
   // The gate goes on reading until the lock is ours again: else another writer could start the WAL over, and fill it.
   sqlite3_stmt* reading = nullptr;
   sqlite3_prepare_v2(gate_->getHandle(), "SELECT 1 FROM sqlite_schema", -1, &reading, nullptr);
   std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> pin(reading, &sqlite3_finalize);
   sqlite3_step(reading);
-  trim_wal();
+  const std::int64_t file_bytes =
+      trim_wal(open_file(SQLITE_FCNTL_FILE_POINTER), open_file(SQLITE_FCNTL_JOURNAL_POINTER), page_size_);
   give_room();
-  if (!move_wal(take_room)) return;
+  if (!move_wal([&] { take_room(file_bytes); })) return;
   const WriteTransaction never_committed(*this);
   pin.reset();
+  before_write_unlock(take_room);
   // The WAL starts over with the first page that is written to it.
   add_to_counter(statements_, "wal_restarts", 1);
   sqlite3_db_cacheflush(handle());
-  trim_wal();
-  take_room();
 }
 
 std::int64_t Connection::wal_end() const {
@@ -403,10 +403,15 @@ std::int64_t Connection::wal_end() const {
   return index.is_known ? wal_frame_offset(index.frames, page_size_) : 0;
 }
 
-void Connection::trim_wal() {
-  const std::int64_t end = wal_end();
+void Connection::before_write_unlock(const TakeRoom& take_room) {
+  sqlite3_file* database = open_file(SQLITE_FCNTL_FILE_POINTER);
   sqlite3_file* wal = open_file(SQLITE_FCNTL_JOURNAL_POINTER);
-  if (end != 0 && wal != nullptr) wal->pMethods->xTruncate(wal, end);
+  io_.before_write_unlock([=, this] { take_room(trim_wal(database, wal, page_size_)); });
+}
+
+void Connection::allow_zeroing(bool is_allowed) {
+  if (std::exchange(is_zeroing_allowed_, is_allowed) != is_allowed && zeroes_freed_pages_)
+    run(is_allowed ? "PRAGMA secure_delete = ON" : "PRAGMA secure_delete = FAST");
 }
 
 std::uint32_t Connection::commits() const { return wal_index_of(open_file(SQLITE_FCNTL_FILE_POINTER)).commits; }

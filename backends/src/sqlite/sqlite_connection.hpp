@@ -172,12 +172,17 @@ class Connection {
   /// Moves the WAL into the file while a second connection of ours holds the write lock, so that nobody can commit
   /// meanwhile: SQLite before 3.51.3 may lose commits otherwise. False when the lock was not to be had in time.
   bool checkpoint(Duration wait_for_lock);
+  /// Is told the size that the file has once the WAL is moved into it. It must neither throw nor use the connection.
+  using TakeRoom = std::function<void(std::int64_t file_bytes)>;
   /// A checkpoint that also gives the WAL's room back to the disk, unless somebody reads. `give_room` and `take_room`
   /// run under the write lock, so that no other writer gets at that room in between; they must not throw.
-  void empty_wal(Duration wait_for_lock, const std::function<void()>& give_room,
-                 const std::function<void()>& take_room);
-  /// While the write lock is held: cuts off what lies behind the WAL's last commit. No commit may follow.
-  void trim_wal();
+  void empty_wal(Duration wait_for_lock, const std::function<void()>& give_room, const TakeRoom& take_room);
+  /// Call it in a write transaction. However that ends, what lies behind the WAL's last commit is cut off and
+  /// `take_room` is run, both still under the write lock.
+  void before_write_unlock(const TakeRoom& take_room);
+  /// Some builds of SQLite, such as Debian's, write zeros over each page that is freed. A deletion then needs as much
+  /// room in the WAL as it frees. With `false`, only the pages that are written anyway are cleared.
+  void allow_zeroing(bool is_allowed);
   /// While the write lock is held: how many commits there were, of any connection. Wraps around.
   [[nodiscard]] std::uint32_t commits() const;
   [[nodiscard]] std::uint64_t own_commits() const noexcept { return own_commits_; }
@@ -228,6 +233,8 @@ class Connection {
   int cache_pages_{0};  ///< as size_cache() last set it
   int writes_until_alone_{0};
   Sync sync_{Sync::now};
+  bool zeroes_freed_pages_{false};  ///< unless allow_zeroing() forbids it
+  bool is_zeroing_allowed_{true};
   std::int64_t page_size_{4096};  ///< of a connection that writes; fixed in WAL mode
   int wal_pages_{0};
   int checkpoint_at_{0};

@@ -324,7 +324,6 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
       session_->high_water_mark.raise(last_id);
     } catch (...) {
       table().on_rollback();
-      reserve().restore_before_rollback();
       throw;
     }
     connection().checkpoint_if_due();

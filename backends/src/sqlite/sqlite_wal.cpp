@@ -102,6 +102,12 @@ std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t
   return pages;
 }
 
+std::int64_t trim_wal(sqlite3_file* database, sqlite3_file* wal, std::int64_t page_size) {
+  const WalIndex index = wal_index_of(database);
+  if (index.is_known && wal != nullptr) wal->pMethods->xTruncate(wal, wal_frame_offset(index.frames, page_size));
+  return index.page_count * page_size;
+}
+
 // After a failed sync, Linux marks the pages as written although they are not. Writing the same bytes again makes the
 // next sync include them.
 void write_wal_again(sqlite3* db, std::int64_t end) {

@@ -45,6 +45,10 @@ struct WalIndex {
 [[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first,
                                                          std::uint32_t end);
 
+/// Cuts off what lies behind the WAL's last commit. Call it under the write lock, when no commit is to follow.
+/// Returns the size of the database after that commit, or 0 if the WAL does not tell it.
+std::int64_t trim_wal(sqlite3_file* database, sqlite3_file* wal, std::int64_t page_size);
+
 /// Rewrites the WAL up to the offset `end` (0: all of it). Call it after a failed sync, when Linux marks the pages as
 /// written although they are not. The next sync would succeed without them, and a power cut would then leave a WAL that
 /// is older than the database file, which corrupts it. Rewritten pages are included in the next sync.

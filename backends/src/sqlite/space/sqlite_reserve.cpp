@@ -23,7 +23,6 @@
 
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
-#include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -150,15 +149,19 @@ bool DiskReserve::is_low() {
   return is_disk_low_ = max_reserve_bytes_ != 0 && disk_space_of(path_).free_bytes < 4 * max_reserve_bytes_;
 }
 
-DiskReserve::SpaceUsage DiskReserve::measure() {
+void DiskReserve::measure_disk(SpaceUsage& sizes, std::int64_t file_bytes) const {
   const DiskSpace disk = disk_space_of(path_);
-  SpaceUsage sizes;
-  sizes.page_bytes = statements_.integer("PRAGMA page_size");
-  sizes.file_bytes = statements_.integer("PRAGMA page_count") * sizes.page_bytes;
-  sizes.file_growth_bytes = std::max<std::int64_t>(0, sizes.file_bytes - length_of(path_));
+  sizes.file_bytes = file_bytes;
+  sizes.file_growth_bytes = std::max<std::int64_t>(0, file_bytes - length_of(path_));
   sizes.wal_bytes = length_of(path_ + "-wal");
   sizes.usable_bytes = disk.free_bytes + reserved_bytes();
   sizes.working_space_bytes = disk.working_space_bytes();
+}
+
+DiskReserve::SpaceUsage DiskReserve::measure() {
+  SpaceUsage sizes;
+  sizes.page_bytes = statements_.integer("PRAGMA page_size");
+  measure_disk(sizes, statements_.integer("PRAGMA page_count") * sizes.page_bytes);
   sizes.delivery_space_bytes = sizes.working_space_bytes;
   // A bounded store must be able to reach its bound; its delivered events are meant to make room.
   if (options_.max_bytes != 0 || (options_.max_events != 0 && !options_.table)) return sizes;
@@ -172,11 +175,22 @@ DiskReserve::SpaceUsage DiskReserve::measure() {
 // With `draw`, the reserve is released for the transaction. It keeps only the file growth of the next checkpoint, and
 // not even that if the checkpoint no longer fits anyway.
 void DiskReserve::begin(bool draw) {
-  is_using_reserve_ = false;
-  if (!is_low()) return;
-  sizes_at_begin_ = measure();
-  is_using_reserve_ = draw;
-  if (draw) release_space(sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0);
+  if (is_low()) sizes_at_begin_ = measure();
+  const bool draws = draw && is_disk_low_;
+  connection_.allow_zeroing(!draws);
+  if (!draws) return;
+  connection_.before_write_unlock(refill_under_lock(sizes_at_begin_));
+  resize_reserve(path_, sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0);
+}
+
+// Whoever has released the reserve brings it back to its proper size before the write lock is free again. Otherwise
+// another program could fill that space with commits for whose checkpoint nothing is left, and then nothing could be
+// delivered or deleted any more. No query can run at that moment, so the delivery space is taken from `earlier`.
+Connection::TakeRoom DiskReserve::refill_under_lock(const SpaceUsage& earlier) const {
+  return [this, sizes = earlier](std::int64_t file_bytes) mutable {
+    measure_disk(sizes, file_bytes);
+    refill(sizes);
+  };
 }
 
 // Shortens a failure reason when space is scarce, so that recording it does not use up what delivery needs.
@@ -191,41 +205,11 @@ std::string DiskReserve::reason_to_keep(std::string_view reason, std::string_vie
   return kept.substr(0, end);
 }
 
-void DiskReserve::check_space_before_commit(Purpose purpose) {
-  if (is_disk_low_) require_room(purpose);
-  if (!is_using_reserve_) return;
-  // The reserve must be taken back under the write lock, which the commit releases. So the dirty pages are written now,
-  // and only room for the commit's last few pages is left free.
-  if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
-    throw_error(code, "sqlite", sqlite3_errstr(code));
-  reclaim_space(4 * std::max(sizes_at_begin_.page_bytes, 4 * kKiB));  // A disk allocates whole blocks.
-}
-
-void DiskReserve::restore_before_rollback() {
-  if (!is_using_reserve_) return;
-  if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal();
-  reclaim_space();
-}
-
-void DiskReserve::release_space(std::int64_t except) {
-  size_before_release_ = reserved_bytes();
-  resize_reserve(path_, except);
-}
-
-// Grows the reserve back to its size before release_space(), as far as the disk allows, and leaves `except` bytes free.
-// It allocates those bytes too, and then gives them back.
-void DiskReserve::reclaim_space(std::int64_t except) {
-  // The only way to learn how much a disk has left is to allocate it.
-  const DiskSpace disk = disk_space_of(path_);
-  const std::int64_t before = reserved_bytes();
-  grow_reserve(path_, std::min(before + disk.free_bytes + disk.root_only_free_bytes, size_before_release_ + except));
-  resize_reserve(path_, std::max(before, reserved_bytes() - except));
-}
-
 // Throws `full` if the transaction has grown the database, and the reserve can't hold the file growth plus a margin.
 // The margin is largest for an append and 0 for a removal. So on a disk that fills up, appends fail first, then claims
 // and other changes, and then settlements.
-void DiskReserve::require_room(Purpose purpose) {
+void DiskReserve::check_space_before_commit(Purpose purpose) {
+  if (!is_disk_low_) return;
   const SpaceUsage sizes = measure();
   // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
   if (sizes.file_bytes <= sizes_at_begin_.file_bytes || (purpose != Purpose::append && !sizes_at_begin_.wal_fits()))
@@ -249,7 +233,7 @@ void DiskReserve::maintain() noexcept {
     // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
     if (is_low() && length_of(path_ + "-wal") > std::max(kMinWalBytesToCheckpoint, disk_space_of(path_).free_bytes))
       try_truncate_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
-    refill();
+    refill(measure());
   } catch (const std::exception&) {
     maintain_call_count_ = 0;  // The commit stands, and the next write meets the error.
   }
@@ -258,8 +242,7 @@ void DiskReserve::maintain() noexcept {
 // Brings the reserve to its proper size. On a disk with room, that grows with the file and the WAL. On a low disk it is
 // about half of the remaining room, plus the file growth. Apart from that growth, it is at least the delivery space and
 // at most `max_reserve_bytes_`.
-void DiskReserve::refill() {
-  SpaceUsage sizes = measure();
+void DiskReserve::refill(SpaceUsage sizes) const {
   if (::geteuid() == 0)
     sizes.usable_bytes += disk_space_of(path_).root_only_free_bytes;  // The other writers may be root as well.
   const std::int64_t share = is_disk_low_ ? sizes.usable_after_checkpoint() / 2 + kMinWalBytesToCheckpoint
@@ -276,12 +259,11 @@ void DiskReserve::refill() {
 bool DiskReserve::try_truncate_wal(Duration wait_for_lock) {
   bool emptied = false;
   connection_.empty_wal(
-      wait_for_lock, [&] { release_space(0); },
-      [&] {
-        reclaim_space();
+      wait_for_lock, [&] { resize_reserve(path_, 0); },
+      [&, refill_reserve = refill_under_lock(measure())](std::int64_t file_bytes) {
+        refill_reserve(file_bytes);
         emptied = length_of(path_ + "-wal") < kKiB;
       });
-  refill();
   return emptied;
 }
 

@@ -51,9 +51,8 @@ class DiskShare {
 };
 
 /// Manages `PATH-reserve` around the write transactions of one connection: call begin(), then
-/// check_space_before_commit() before the commit or restore_before_rollback() before a rollback, and maintain()
-/// afterwards. Thread-confined. The reserve's state is on the disk, so any number of processes may have one of these.
-/// Sizes are in bytes.
+/// check_space_before_commit(), and maintain() after the commit. Thread-confined. The reserve's state is on the disk,
+/// so any number of processes may have one of these. Sizes are in bytes.
 class DiskReserve {
  public:
   DiskReserve(Connection& connection, const SqliteOptions& options);
@@ -64,8 +63,6 @@ class DiskReserve {
   void begin(bool draw);
   /// Call it before the commit. Throws `full` unless the next checkpoint fits beside what `purpose` must leave free.
   void check_space_before_commit(Purpose purpose);
-  /// Restores the reserve. Call it before a rollback.
-  void restore_before_rollback();
   /// Brings the reserve to its proper size, if it can. Call it outside of transactions.
   void maintain() noexcept;
   /// Checkpoints and truncates the WAL, using the reserve. Returns false if readers or writers prevent that. Throws
@@ -107,13 +104,11 @@ class DiskReserve {
     }
   };
   [[nodiscard]] SpaceUsage measure();
-  void require_room(Purpose purpose);
+  /// Sets the sizes that need no query.
+  void measure_disk(SpaceUsage& sizes, std::int64_t file_bytes) const;
   bool try_truncate_wal(Duration wait_for_lock);
-  void refill();
-  /// release_space() shrinks the reserve to `except` bytes. reclaim_space() grows it again, and leaves `except` bytes
-  /// free. Call both under the write lock, or another writer could use up the space in between.
-  void release_space(std::int64_t except);
-  void reclaim_space(std::int64_t except = 0);
+  void refill(SpaceUsage sizes) const;
+  [[nodiscard]] Connection::TakeRoom refill_under_lock(const SpaceUsage& earlier) const;
 
   Connection& connection_;
   const SqliteOptions& options_;
@@ -121,9 +116,7 @@ class DiskReserve {
   std::string path_;
   std::int64_t max_reserve_bytes_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
   bool is_disk_low_{false};
-  bool is_using_reserve_{false};         ///< The running transaction uses the reserve.
-  std::int64_t size_before_release_{0};  ///< The reserve's size before release_space().
-  SpaceUsage sizes_at_begin_;            ///< The sizes at begin(). They are measured only on a disk that is low.
+  SpaceUsage sizes_at_begin_;  ///< The sizes at begin(). They are measured only on a disk that is low.
   std::uint64_t maintain_call_count_{0};
   int wal_pages_reserved_for_{128};  ///< A longer WAL needs a larger reserve.
 };
