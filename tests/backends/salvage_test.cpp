@@ -98,6 +98,21 @@ TEST_CASE("salvage: a table definition that is not UTF-8 is preserved") {
   CHECK(number_of(database, "SELECT count(*) FROM sqlite_schema WHERE name = 'by_name'") == 1);
 }
 
+TEST_CASE("salvage: a wrong name or root page in a table's row of sqlite_schema loses no event") {
+  const SharedFile file(Layout::standard, kAppended);
+  const std::string table = GENERATE("biz_outbox_event", "waybill_schema", "reading");
+  const std::size_t column = GENERATE(0U, 1U, 2U);  // name, tbl_name, rootpage
+  CAPTURE(table, column);
+  std::string bytes = read_file(file.path());
+  const std::size_t row = bytes.find("table" + table + table);
+  REQUIRE(row != std::string::npos);
+  bytes[row + std::string_view("table").size() + column * table.size()] = '\0';
+  write_file(file.path(), bytes);
+  (void)file.create();
+  CHECK(file.claim_all().size() == kAppended * 9 / 10);
+  CHECK_THAT(file.report(), Contains("definitions of your own tables"));
+}
+
 TEST_CASE("salvage: a replay says that events may be missing") {
   const SharedFile file(Layout::standard, kAppended);
   PublishedRequest request;

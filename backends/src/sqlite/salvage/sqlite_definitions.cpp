@@ -54,9 +54,14 @@ std::optional<SchemaEntry> definition_in(const Record& record, int encoding) {
   if (!record.rowid || fields.size() != 5 || fields[1].type != SQLITE_TEXT) return std::nullopt;
   SchemaEntry found{text_of(fields[0], encoding), text_of(fields[1], encoding), text_of(fields[2], encoding),
                     static_cast<PageNumber>(fields[3].integer), text_of(fields[4], encoding)};
-  const bool is_known =
-      found.type == "table" || found.type == "index" || found.type == "view" || found.type == "trigger";
-  if (!is_known || (!found.sql.empty() && sqlite3_strnicmp(found.sql.c_str(), "CREATE", 6) != 0)) return std::nullopt;
+  const auto begins_with = [&](std::string_view words) {
+    return sqlite3_strnicmp(found.sql.c_str(), words.data(), static_cast<int>(words.size())) == 0;
+  };
+  // Whoever uses the definitions counts on table_and_indexes_of() to find each table and each index.
+  const bool is_table = found.type == "table" && sqlite3_stricmp(found.name.c_str(), found.table.c_str()) == 0;
+  const bool is_known = is_table || found.type == "index" ? found.root_page != 0 || begins_with("CREATE VIRTUAL")
+                                                          : found.type == "view" || found.type == "trigger";
+  if (!is_known || (!found.sql.empty() && !begins_with("CREATE"))) return std::nullopt;
   return found;
 }
 
