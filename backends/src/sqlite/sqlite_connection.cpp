@@ -271,6 +271,7 @@ WriteTransaction::WriteTransaction(Connection& connection) : connection_(connect
 
 WriteTransaction::~WriteTransaction() {
   if (open_) roll_back(connection_);
+  connection_.io().before_write_unlock(nullptr);  // If the rollback has failed, the action must not run later.
 }
 
 void WriteTransaction::commit() {
