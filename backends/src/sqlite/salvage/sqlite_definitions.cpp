@@ -48,26 +48,30 @@ bool can_parse(const std::string& sql) {
   return empty.try_run(sql) || std::string_view(sqlite3_errmsg(empty.handle())).starts_with("no such ");
 }
 
+bool sql_is_like(const SchemaEntry& definition, const char* pattern) {
+  return sqlite3_strlike(pattern, definition.sql.c_str(), 0) == 0;
+}
+
+/// Returns whether SQLite can have written this row. A table with two different names, or a table or an index without a
+/// root page, would not be found by table_and_indexes_of(), so its row is taken for damaged.
+bool is_plausible(const SchemaEntry& row) {
+  if (!row.sql.empty() && !sql_is_like(row, "CREATE%")) return false;
+  if (row.type == "view" || row.type == "trigger") return true;
+  const bool is_table = row.type == "table" && sqlite3_stricmp(row.name.c_str(), row.table.c_str()) == 0;
+  return (is_table || row.type == "index") && (row.root_page != 0 || sql_is_like(row, "CREATE VIRTUAL%"));
+}
+
 /// Returns the record as a row of sqlite_schema (type, name, tbl_name, rootpage, sql), or nothing if it can't be one.
 std::optional<SchemaEntry> definition_in(const Record& record, int encoding) {
   const std::vector<Field>& fields = record.fields;
   if (!record.rowid || fields.size() != 5 || fields[1].type != SQLITE_TEXT) return std::nullopt;
   SchemaEntry found{text_of(fields[0], encoding), text_of(fields[1], encoding), text_of(fields[2], encoding),
                     static_cast<PageNumber>(fields[3].integer), text_of(fields[4], encoding)};
-  const auto begins_with = [&](std::string_view words) {
-    return sqlite3_strnicmp(found.sql.c_str(), words.data(), static_cast<int>(words.size())) == 0;
-  };
-  // Whoever uses the definitions counts on table_and_indexes_of() to find each table and each index.
-  const bool is_table = found.type == "table" && sqlite3_stricmp(found.name.c_str(), found.table.c_str()) == 0;
-  const bool is_known = is_table || found.type == "index" ? found.root_page != 0 || begins_with("CREATE VIRTUAL")
-                                                          : found.type == "view" || found.type == "trigger";
-  if (!is_known || (!found.sql.empty() && !begins_with("CREATE"))) return std::nullopt;
+  if (!is_plausible(found)) return std::nullopt;
   return found;
 }
 
-bool mentions_a_collation(const SchemaEntry& definition) {
-  return sqlite3_strlike("%COLLATE%", definition.sql.c_str(), 0) == 0;
-}
+bool mentions_a_collation(const SchemaEntry& definition) { return sql_is_like(definition, "%COLLATE%"); }
 
 int refuse_functions(void* /*unused*/, int action, const char*, const char*, const char*, const char*) {
   return action == SQLITE_FUNCTION ? SQLITE_DENY : SQLITE_OK;
