@@ -370,7 +370,8 @@ TEST_CASE("room: a running relay keeps room on a full disk for a program that ru
   CHECK(device.stats().of(Status::pending) > 40);
 }
 
-// On a busy machine, the program may get the lock at any of these moments. Here it gets it at each, or at every second.
+// On a busy machine, the program may get the write lock whenever Waybill releases it. Here it gets the lock at each
+// release, or at every other one, and fills the disk.
 TEST_CASE("room: a program that inserts whenever the write lock is free does not jam a store on a full disk") {
   const auto disk = SmallDisk::make(kDiskSize);
   if (disk == nullptr) return skip("mounting is not allowed here");

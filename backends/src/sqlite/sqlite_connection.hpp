@@ -172,7 +172,8 @@ class Connection {
   /// Moves the WAL into the file while a second connection of ours holds the write lock, so that nobody can commit
   /// meanwhile: SQLite before 3.51.3 may lose commits otherwise. False when the lock was not to be had in time.
   bool checkpoint(Duration wait_for_lock);
-  /// Is told the size that the file has once the WAL is moved into it. It must neither throw nor use the connection.
+  /// Takes back disk space that was released for a write. `file_bytes` is the size that the file has once the WAL is
+  /// moved into it. It may run inside SQLite, so it must neither throw nor use the connection.
   using TakeRoom = std::function<void(std::int64_t file_bytes)>;
   /// A checkpoint that also gives the WAL's room back to the disk, unless somebody reads. `give_room` and `take_room`
   /// run under the write lock, so that no other writer gets at that room in between; they must not throw.
