@@ -184,6 +184,14 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   ClaimResult result = choose_new_events(request, listed, has_read_store);
   locked.lock();
   const bool has_timed = shared_->queue.first_due().has_value();
+  if (has_timed && !is_timed_turn && result.events.empty() && result.dead.empty()) {
+    locked.unlock();
+    timed = claim_retries_and_delayed(request);
+    if (took_retry_or_delayed_last_) return timed;
+    // wait_for_work() reports only the commits since that claim, so look for new events again before the worker waits.
+    if (!result.more) result = choose_new_events(request, listed, has_read_store);
+    locked.lock();
+  }
   if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseCheckInterval);
   if (active_work_.unwritten.has_locked_rows()) rescan_within(result, kMaxLockedRowRetryDelay);
   result.limited = result.limited || !shared_->lease.share(route).is_whole;
@@ -192,8 +200,6 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
     result.more = result.more || has_timed;  // Only a claim of timed events tells when the next of them is due.
     return result;
   }
-  if (has_timed && !is_timed_turn) timed = claim_retries_and_delayed(request);
-  if (took_retry_or_delayed_last_) return timed;
   // wait_for_work() reports commits since the last claim or list. Without a list here, it would report the same commits
   // again and again.
   if (!has_read_store) (void)table_.list_new({.limit = 1});
@@ -301,7 +307,8 @@ void Connection::claim_rows_of_chosen_events(const ClaimRequest& request, ClaimR
   const std::vector<Settlement> releases = drop_unclaimed();
   for (const Settlement& release : releases)
     std::erase_if(claimed.events, [&](const Event& event) { return event.id == release.token.id; });
-  result.more = result.more || claimed.more || (claimed.events.size() < ids.size() && !claimed.events.empty());
+  // The next choice finds the events that were left out, and those that were committed between the list and this claim.
+  result.more = result.more || claimed.more || !claimed.events.empty();
   result.events = std::move(claimed.events);
   result.dead = std::move(claimed.dead);
   try {
