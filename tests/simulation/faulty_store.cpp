@@ -164,11 +164,14 @@ void FaultyStore::watch_settlements(std::span<const Settlement> settlements, std
     const bool is_expiry = settlements[at].command == Command::expire;
     if (!is_expiry && statuses[at] == SettleStatus::fenced) world_.history.count("stale owner fenced");
     const Account* const account = world_.auditor.account(settlements[at].token.id);
+    // A fenced expiry is an old one, as that of a relay which was frozen after it had read the leases.
+    if (statuses[at] != SettleStatus::applied) continue;
     if (!is_expiry || account == nullptr || account->holder_life == 0 || account->lease_end > now) continue;
     // A relay that nothing has hindered for two leases has had six heartbeats, and clocks that differ excuse it too.
     const Process& holder = world_.processes.at(static_cast<std::size_t>(account->holder_life) - 1);
     const Faults& faults = world_.scenario.faults;
-    demand(holder.is_killed || holder.hindered_until + 2 * world_.scenario.lease + 20s > elapsed() ||
+    demand(holder.is_killed || holder.has_ended ||
+               holder.hindered_until + 2 * world_.scenario.lease + 20s > elapsed() ||
                faults.clock_steps + faults.clock_skews != 0,
            "heartbeat", about(*account, ": its holder lives and has let the lease run out"));
   }
