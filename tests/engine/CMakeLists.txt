@@ -11,6 +11,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   error_code_test.cpp
   failure_run_test.cpp
   flow_control_test.cpp
+  flow_limits_test.cpp
   gate_test.cpp
   id_set_test.cpp
   lease_test.cpp

@@ -1,89 +1,9 @@
 // The rules of one endpoint, one by one. tests/simulation judges what they add up to.
 
-#include "relay/flow_control.hpp"
-
-#include "support/catch.hpp"
-#include "support/manual_clock.hpp"
+#include "engine/flow_control_fixture.hpp"
 
 namespace waybill::test {
 namespace {
-
-using namespace std::chrono_literals;
-using Limits = std::vector<EndpointLimit>;
-
-Outcome doubtful(std::optional<Duration> retry_after = {}) {
-  Outcome outcome = Outcome::unavailable("HTTP 502", retry_after);
-  outcome.in_doubt = true;
-  return outcome;
-}
-
-Outcome refusal(std::optional<Duration> retry_after = {}) {
-  Outcome outcome = doubtful(retry_after);
-  outcome.never_counts = true;
-  return outcome;
-}
-
-Outcome overload(std::optional<Duration> retry_after = {}) {
-  Outcome outcome = refusal(retry_after);
-  outcome.overloaded = true;
-  return outcome;
-}
-
-/// An endpoint under a preset, with 16 slots and a timeout of 10 s.
-class Flowing {
- protected:
-  struct Sent {
-    Event event;
-    DeliveryStart tried;
-  };
-
-  Event fresh() {
-    Event event;
-    event.id = ++last_id;
-    event.max_retry_count = 40;
-    return event;
-  }
-  /// Returns the event as a claim has it that follows its failure now.
-  [[nodiscard]] Event failed(Event event, std::int32_t attempts = 0) const {
-    event.fail_reason = "failed";
-    event.retry_count = attempts;
-    event.next_retry_time = now + policy.delay(attempts, 1);
-    return event;
-  }
-  Sent begin(const Event& event, std::size_t load = 1) {
-    flow.note_delivery_start(event, load == 1, now, settings);
-    return {event, {{now, ++number}, load, 16, true}};
-  }
-  void end(const Sent& sent, const Outcome& outcome = Outcome::delivered()) {
-    flow.record_outcome(sent.event, outcome, sent.tried, {now, ++number}, settings);
-  }
-  void send(const Event& event, const Outcome& outcome, Duration takes = 10ms, std::size_t load = 1) {
-    const Sent sent = begin(event, load);
-    now += takes;
-    end(sent, outcome);
-  }
-  void send_new(int count, const Outcome& outcome = Outcome::delivered(), Duration takes = 10ms) {
-    for (; count > 0; --count) send(fresh(), outcome, takes);
-  }
-  std::vector<Sent> fill_slots() {
-    std::vector<Sent> all;
-    for (std::size_t load = 1; load <= 16; ++load) all.push_back(begin(fresh(), load));
-    return all;
-  }
-  [[nodiscard]] Limits limits() const {
-    Limits all;
-    flow.report_limits("", all);
-    return all;
-  }
-  [[nodiscard]] std::size_t rate() const { return limits().at(0).value; }
-
-  const RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
-  FlowSettings settings{{}, {true, true, false, true}, &policy, 10s};
-  FlowControl flow;
-  Timestamp now{kNow};
-  std::uint64_t number{0};
-  std::int64_t last_id{0};
-};
 
 TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never new events") {
   send_new(1);
@@ -217,55 +137,6 @@ TEST_CASE_METHOD(Flowing, "retries may use a quarter of the concurrency, plus tw
   CHECK(flow.take_retry_allowance(16, 9) == 0);
 }
 
-TEST_CASE_METHOD(Flowing,
-                 "an overloaded receiver lowers the send rate once per round trip, and successes raise it again") {
-  send_new(500);
-  const std::vector<Sent> all = fill_slots();
-  end(all[0], overload());
-  CHECK(limits() == Limits{{"", "overloaded", 200}});
-  now += 10ms;
-  end(all[1]);
-  end(all[2], overload());
-  CHECK(rate() == 202);
-  send_new(1, overload(2s), 0s);
-  send_new(3, overload(), 0s);
-  CHECK(rate() == 141);
-  CHECK(flow.starts_allowed_within(1s) == 142);
-  now += 1s;
-  (void)fill_slots();
-  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time() - now) == 108ms);
-  send_new(240);
-  CHECK(rate() > 1400);
-  send_new(30);
-  CHECK(limits().empty());
-}
-
-TEST_CASE_METHOD(Flowing,
-                 "the adaptive send rate stays near the rate of successes, and never falls below one a second") {
-  const Duration takes = GENERATE(Duration{10ms}, Duration{900ms});
-  for (int count = 0; count < 500; ++count) {
-    send_new(1, Outcome::delivered(), takes);
-    send_new(1, overload(), 0s);
-  }
-  CHECK(rate() == (takes == 10ms ? 70 : 1));
-}
-
-TEST_CASE_METHOD(Flowing, "a long Retry-After, an outage or one event's repeated refusals do not lower the send rate") {
-  send_new(10);
-  send_new(1, overload(3s));
-  CHECK(limits().empty());
-  const Event bad = fresh();
-  std::vector<std::size_t> rates;
-  for (int count = 0; count < 3; ++count) {
-    send(bad, overload());
-    rates.push_back(rate());
-    send_new(1);
-  }
-  CHECK(rates == std::vector<std::size_t>{30, 31, 45});
-  send_new(1, overload(), 5100ms);
-  CHECK(limits().empty());
-}
-
 TEST_CASE_METHOD(Flowing, "an event is not blamed for overload answers while other refused events succeed on retry") {
   send_new(10);
   const Event unlucky = fresh();
@@ -276,20 +147,6 @@ TEST_CASE_METHOD(Flowing, "an event is not blamed for overload answers while oth
     send(lucky, Outcome::delivered());
   }
   CHECK(flow.repeated_refusals_of(unlucky) == 0);
-}
-
-TEST_CASE_METHOD(Flowing, "concurrency is reduced when requests queue up at the receiver, and recovers afterwards") {
-  const std::vector<Sent> all = fill_slots();
-  for (const Sent& one : std::span(all).first(14)) {
-    now += 700ms;
-    end(one);
-    CHECK(flow.concurrency_limit() == (one.tried.in_flight_count < 8 ? kUnlimited : 5));
-  }
-  CHECK(limits() == Limits{{"", "queueing", 5}});
-  send_new(50);
-  CHECK(flow.concurrency_limit() == 15);
-  send_new(4);
-  CHECK(limits().empty());
 }
 
 TEST_CASE_METHOD(Flowing,
@@ -316,59 +173,6 @@ TEST_CASE_METHOD(Flowing,
     expected = 2;
   }
   CHECK(flow.concurrency_limit() == expected);
-}
-
-TEST_CASE_METHOD(Flowing, "queueing at the receiver is detected even if it answers a burst in reverse order") {
-  const std::vector<Sent> all = fill_slots();
-  for (std::size_t at = 15; at > 7; --at) {
-    now += 700ms;
-    end(all[at]);
-  }
-  CHECK(flow.concurrency_limit() == 6);
-}
-
-TEST_CASE_METHOD(Flowing, "after an ambiguous failure only one request is sent, until it ends or a second has passed") {
-  (void)begin(fresh());
-  CHECK(flow.can_begin_delivery(15, now));
-  send_new(1, doubtful());
-  const Sent first = begin(fresh());
-  CHECK_FALSE(flow.can_begin_delivery(1, now + 999ms));
-  CHECK(flow.can_begin_delivery(15, now + 1s));
-  end(first);
-  CHECK(flow.can_begin_delivery(1, now));
-  CHECK_FALSE(flow.can_begin_delivery(2, now));
-}
-
-TEST_CASE_METHOD(Flowing, "an endpoint at which everything times out gets fewer and fewer requests at once") {
-  send_new(64, doubtful(), 10s);
-  CHECK(limits().empty());
-  send_new(64, doubtful(), 10s);
-  CHECK(limits() == Limits{{"", "timeouts", 8}});
-  send_new(1);
-  CHECK(limits().empty());
-}
-
-TEST_CASE_METHOD(Flowing, "a second outage right after a recovery lowers the concurrency for a while") {
-  const auto crash_and_recover = [&] {
-    const Event victim = fresh();
-    send(victim, doubtful(), 0s, 9);
-    send(fresh(), doubtful(), 5s, 16);
-    send_new(1, Outcome::delivered(), 0s);
-    CHECK(limits().empty());
-    send(failed(victim), Outcome::delivered());
-  };
-  send_new(1);
-  crash_and_recover();
-  CHECK(limits().empty());
-  const bool is_later = GENERATE(false, true);
-  now += is_later ? 2s : 500ms;
-  crash_and_recover();
-  REQUIRE(limits().empty() == is_later);
-  if (is_later) return;
-  send_new(49, Outcome::delivered(), 1s);
-  CHECK(limits() == Limits{{"", "outage", 6}});
-  send_new(10, Outcome::delivered(), 1s);
-  CHECK(flow.concurrency_limit() == 7);
 }
 
 TEST_CASE_METHOD(Flowing,
@@ -398,27 +202,6 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.concurrency_limit() == (takes == 10s ? kUnlimited : 6));
 }
 
-TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower the concurrency") {
-  for (int count = 0; count < 5; ++count) {
-    send(fresh(), doubtful(), 2s, 16);
-    send(failed(fresh()), Outcome::delivered(), 2s, 16);
-  }
-  CHECK(limits().empty());
-}
-
-TEST_CASE_METHOD(Flowing, "a retry that succeeds long after two outages does not lower the concurrency") {
-  Event victim;
-  send_new(1);
-  for (int outage = 0; outage < 2; ++outage) {
-    send(victim = fresh(), doubtful(), 0s, 9);
-    send(fresh(), doubtful(), 5s, 16);
-    send_new(1, Outcome::delivered(), 0s);
-  }
-  now += 5s;
-  send(failed(victim), Outcome::delivered());
-  CHECK(limits().empty());
-}
-
 TEST_CASE_METHOD(Flowing, "refused connections and known poison events do not count towards sixteen failures") {
   SECTION("connections") { send_new(20, Outcome::unavailable("refused")); }
   SECTION("poison") {
@@ -438,15 +221,6 @@ TEST_CASE_METHOD(Flowing, "three scheduled events, or three with their own max_r
     send(event, Outcome::retry("HTTP 500"));
   }
   CHECK(flow.condition() == DestinationCondition::failing);
-}
-
-TEST_CASE_METHOD(Flowing, "the first overload answer in a batch neither lowers the rate nor is blamed on its event") {
-  Sent refused = begin(fresh());
-  refused.tried.supports_pacing = false;
-  send_new(1);
-  end(refused, overload());
-  CHECK(flow.repeated_refusals_of(refused.event) == 0);
-  CHECK(limits().empty());
 }
 
 TEST_CASE_METHOD(Flowing, "claims for a healthy endpoint set no timer") {

@@ -23,7 +23,9 @@ Destination::Destination(World& world, std::size_t number)
 Link& Destination::connect() {
   world_.judge([&] { check_times(); });
   flow_judge_.connected();
-  return links_.emplace_back(Link{*Process::current()});
+  constexpr std::size_t kFirstSlots = 4;
+  return links_.emplace_back(
+      Link{*Process::current(), world_.scenario.has_preset() ? std::min(kFirstSlots, plan_.slots) : plan_.slots});
 }
 
 void Destination::disconnect(Link& link) {
@@ -62,7 +64,7 @@ void Destination::begin(Link& link, const Event& event, Duration budget) {
   });
   world_.note_movement();
   if (link.busy > 0) world_.history.count(plan_.slots == 0 ? "batch of several" : "several slots in use");
-  if (++link.busy == plan_.slots) link.free_since = kNever;
+  if (++link.busy == link.usable_slots) link.free_since = kNever;
 }
 
 Answer Destination::request(Link& link, const Event& event, Duration timeout) {
@@ -100,7 +102,11 @@ void Destination::end(Link& link, const Event& event, const Outcome& outcome) {
     world_.deliveries.ended(one, event, outcome, wait);
   });
   world_.note_movement();
-  if (link.busy-- == plan_.slots) link.free_since = elapsed();
+  // With a preset, a relay may start slowly until an answer was so quick that a queue of all slots would be harmless.
+  if (known && outcome.kind == Outcome::Kind::delivered &&
+      4 * known.mapped().after * static_cast<int>(plan_.slots) < plan_.timeout)
+    link.usable_slots = plan_.slots;
+  if (--link.busy < link.usable_slots && link.free_since == kNever) link.free_since = elapsed();
 }
 
 void Destination::ready(Owed& one) {

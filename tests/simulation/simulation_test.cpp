@@ -121,6 +121,26 @@ TEST_CASE("a worker that pauses after an empty claim still records its outcomes 
   }
 }
 
+// As above, with the rule in Connection::claim_in_held_partitions().
+TEST_CASE("a write-once relay notices an event that is committed while it looks for delayed ones") {
+  const Scenario scenario = Scenario::draw(6683);
+  REQUIRE((scenario.write_once && scenario.traffic.delayed != 0));
+  (void)require_right(scenario, memory_store());
+}
+
+TEST_CASE("relays that start together repeat at most 5% of a backlog at a receiver with one worker") {
+  Scenario scenario{.seed = GENERATE(1U, 2U), .preset = "production", .ordering = Ordering::aggregate, .batch = 1000};
+  scenario.relays = GENERATE(1, 2);
+  scenario.write_once = scenario.seed == 2;
+  scenario.traffic = {.shape = Traffic::Shape::backlog, .length = 60s, .events = 300, .aggregates = 300};
+  DestinationPlan& route = scenario.destinations.emplace_back(DestinationPlan{.name = "route-0", .slots = 16});
+  route.receiver.usual = 930ms;  // A request takes from half of this time to all of it, so 0.7 s on average.
+  route.receiver.capacity = {.kind = Capacity::Kind::workers, .limit = 1};
+  Happened happened = require_right(scenario, memory_store()).happened;
+  CHECK(happened["success"] >= 300);
+  CHECK(happened["overload"] <= 15);
+}
+
 TEST_CASE("a subscription is no longer shown as failing once its failed deliveries have expired") {
   const Scenario scenario = Scenario::draw(1755);
   REQUIRE((scenario.destinations.back().max_age && !scenario.destinations.back().receiver.outages.empty()));

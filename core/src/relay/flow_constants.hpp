@@ -64,10 +64,15 @@ inline constexpr Duration kMaxUnchargedRetryDelay = 5s;
 
 /// Overload multiplies a limit by this factor, as in TCP CUBIC. Halving would leave a quarter of the capacity unused.
 inline constexpr double kLimitCutFactor = 0.7;
-/// Each answer raises the concurrency by this fraction.
-inline constexpr double kConcurrencyGrowthPerAnswer = 0.02;
-/// The concurrency rises by at least this much, or a slow receiver would stay at one request at a time for minutes.
-inline constexpr double kMinConcurrencyIncrease = 0.1;
+/// A request may wait in the receiver's queue for this share of the time that the timeout leaves. The rest is for the
+/// requests of a relay that joins, and for answers that take longer than usual.
+inline constexpr double kToleratedQueueShare = 0.25;
+/// A slow start begins with this many requests. If several relays began with all their slots, a receiver with one
+/// worker would let most requests time out, and no answer would show the relays why.
+inline constexpr double kInitialConcurrency = 4;
+/// While no answer comes, a slow start adds requests at this interval at most. So events that hang at a relay's start
+/// keep the last of 16 slots unused for about four seconds.
+inline constexpr Duration kMinSlowStartStep = 350ms;
 /// Each answer adds this many deliveries a second to the rate, within the two fractions below. A low rate thus grows
 /// faster in proportion than a high one, so relays that share a limit end up with equal parts of it.
 inline constexpr double kRateGainPerAnswer = 0.75;

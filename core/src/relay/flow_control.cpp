@@ -84,8 +84,13 @@ void FlowControl::note_delivery_start(const Event& event, bool is_alone, Timesta
                                       const FlowSettings& settings) noexcept {
   probe_due_since_.reset();
   if (is_alone) min_latency_since_idle_ = Duration::max();
-  if (is_alone && down_since_) slow_start_limit_ = 1;
-  if (is_alone) slow_start_until_ = now + kMinOutageDuration;
+  if (is_alone) awaiting_answer_since_ = now;
+  // A receiver that is down may have crashed under a burst, so the next burst begins with one request.
+  if (is_alone && down_since_) {
+    slow_start_limit_ = 1;
+    last_latency_ = 0s;
+  }
+  if (!down_since_ && !settings.starts_slowly()) slow_start_limit_ = kNoLimit;
   if (is_probing())
     probe_deadline_ = now + (is_unreachable() ? kMaxProbeDuration : settings.breaker_options.first_pause);
   if (is_retry(event) && is_limiting_retries(settings)) next_retry_round_ = now + next_pause_length(now, settings);
@@ -101,9 +106,9 @@ void FlowControl::record_outcome(const Event& event, const Outcome& outcome, con
                                  SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
   note_not_sent(tried);
   sender_slots_ = tried.sender_slots;
-  slow_start_limit_ = slow_start_limit_ < sender_slots_ ? slow_start_limit_ + 1 : kUnlimited;
   if (outcome.kind == Kind::unavailable) {
     begin_possible_outage(tried, now);
+    if (down_since_) ++slow_start_limit_;
   } else {
     min_latency_ = std::min(min_latency_, now.time - tried.started_at.time);
     end_possible_outage(
@@ -139,15 +144,11 @@ void FlowControl::end_pause() noexcept {
 
 void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now,
                                 const FlowSettings& settings) {
-  const Duration took = now.time - tried.started_at.time;
+  raise_rate(tried);
+  adapt_concurrency(tried, now.time, settings);
   decaying_deliveries_ = recent_deliveries(now.time) + 1;
   last_delivery_ = now;
-  min_latency_since_idle_ = std::min(min_latency_since_idle_, took);
-  // The concurrency is cut only if the request has queued, and took more than twice as long as the quickest one.
-  if (!has_queued_at_receiver(tried, settings) || took <= 2 * min_latency_since_idle_)
-    raise_limits(tried, now.time);
-  else if (tried.started_at.sequence_number > concurrency_cut_seq_)
-    cut_concurrency(tried.in_flight_count, "queueing", now);
+  min_latency_since_idle_ = std::min(min_latency_since_idle_, now.time - tried.started_at.time);
   latest_success_start_ = std::max(latest_success_start_, tried.started_at.time);
   if (is_retry(event)) earned_retry_credits_ += 2;
   if (!refused_events_.empty() && refused_events_.erase(event.id) != 0)
@@ -158,19 +159,22 @@ void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, 
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                                SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
+  const Duration took = now.time - tried.started_at.time;
   const bool is_event_specific =
-      is_ambiguous_failure(outcome) && track_refusal(event, outcome, tried.supports_pacing ? now : tried.started_at,
-                                                     now.time - tried.started_at.time >= kMinOutageDuration);
-  const bool has_timed_out = settings.timeout > 0s && now.time - tried.started_at.time > settings.timeout / 2;
-  if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
+      is_ambiguous_failure(outcome) &&
+      track_refusal(event, outcome, tried.supports_pacing ? now : tried.started_at, took >= kMinOutageDuration);
+  const bool has_timed_out = settings.is_near_timeout(took);
+  if (is_failed_attempt(outcome) && !has_timed_out) {
+    raise_rate(tried);
+    adapt_concurrency(tried, now.time, settings);
+  }
   if (outcome.overloaded && retry_after_of(outcome) <= kMaxRetryAfterForRateCut)
     note_overload(is_event_specific ? repeated_refusals_of(event) : 0, tried, now);
   // Once the receiver's queue outlasts the timeout, no delivery reveals it. So cuts go on until something is delivered.
   const bool is_still_behind =
       concurrency_limit_ != kNoLimit && last_delivery_.sequence_number < tried.started_at.sequence_number;
-  if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, settings)) &&
-      tried.started_at.sequence_number > concurrency_cut_seq_)
-    cut_concurrency(tried.in_flight_count, "queueing", now);
+  if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, took, settings)))
+    cut_concurrency(kLimitCutFactor * static_cast<double>(tried.in_flight_count), "queueing");
   if (pauses_at_once(outcome, settings) && !is_event_specific) {
     begin_pause(outcome.never_counts ? ProbeReason::after_refusal : ProbeReason::after_unreachable, outcome, tried, now,
                 settings);

@@ -15,9 +15,9 @@
 //  3. Retries get a quarter of the slots, and each successful retry makes room for two more. After 16 failures in a
 //     row, or while the endpoint is down, only a few retries are sent after each pause. One delivery releases all of
 //     them.
-//  4. Two limits adapt, like the congestion window of TCP: overload cuts a limit, at most once for each round trip, and
-//     answers raise it gradually. The rate is cut when the endpoint says that it is overloaded. The concurrency is cut
-//     when requests queue up there, or when raising the load has brought the endpoint down.
+//  4. Two limits adapt, like the congestion window of TCP: overload cuts a limit, and answers raise it. The rate is cut
+//     when the endpoint says that it is overloaded. The concurrency is cut when requests queue up there, or when
+//     raising the load has brought the endpoint down. It starts low, and rises as far as the answers' times allow.
 //  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //
@@ -93,6 +93,9 @@ struct FlowSettings {
   [[nodiscard]] bool has_proportional_pauses() const {
     return probing_rules.in_proportion && !breaker_options.always_doubles;
   }
+  /// Returns whether the first requests are few, until answers have shown how many the endpoint can take.
+  [[nodiscard]] bool starts_slowly() const { return probing_rules.in_proportion && timeout > Duration{0}; }
+  [[nodiscard]] bool is_near_timeout(Duration took) const { return timeout > Duration{0} && took > timeout / 2; }
 };
 
 /// Returns the run of failures with all its times moved forward by `offset`.
@@ -120,12 +123,10 @@ class FlowControl {
   [[nodiscard]] std::size_t take_retry_allowance(std::size_t slots, std::size_t held) noexcept;
   /// Returns how many deliveries may be under way at once, or kUnlimited.
   [[nodiscard]] std::size_t concurrency_limit() const noexcept;
-  /// Returns whether one more delivery may begin. While the endpoint is down, a burst begins with one, then two.
-  [[nodiscard]] bool can_begin_delivery(std::size_t under_way, Timestamp now) const noexcept;
   /// Returns how many deliveries the current rate allows within `time`, or kUnlimited.
   [[nodiscard]] std::size_t starts_allowed_within(Duration time) const noexcept;
-  /// Returns the earliest time at which the rate allows the next delivery.
-  [[nodiscard]] Timestamp next_send_time() const noexcept { return next_send_at_; }
+  /// Returns the earliest time at which the rate and the slow start allow one more delivery beside those `under_way`.
+  [[nodiscard]] Timestamp next_send_time(std::size_t under_way) const noexcept;
   [[nodiscard]] Timestamp pause_end() const noexcept { return pause_end_; }
   /// Returns when the next round of retries may go, or nullopt if they wait for none.
   [[nodiscard]] std::optional<Timestamp> next_retries_at(Timestamp now, const FlowSettings& settings) const noexcept;
@@ -263,16 +264,19 @@ class FlowControl {
   /// Returns whether retries are sent only in small rounds, with a pause between the rounds.
   [[nodiscard]] bool is_limiting_retries(const FlowSettings& settings) const noexcept;
 
-  [[nodiscard]] bool has_queued_at_receiver(const DeliveryStart& tried, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] bool has_queued_at_receiver(const DeliveryStart& tried, Duration took,
+                                            const FlowSettings& settings) const noexcept;
   /// Returns the rate that the sender would reach with all its slots. A limit above that has no effect.
   [[nodiscard]] double max_sender_rate(const DeliveryStart& tried) const noexcept;
   /// Cuts the rate after an answer such as 429 or 503. `repeats` is 0 unless the refusal is specific to the event.
   void note_overload(unsigned repeats, const DeliveryStart& tried, SequencedTime now) noexcept;
   [[nodiscard]] double recent_deliveries(Timestamp now) const noexcept;
-  /// Lowers the concurrency to 70% of `load`, or of the present limit if that is lower. `reason` is shown to operators.
-  void cut_concurrency(std::size_t load, const char* reason, SequencedTime now) noexcept;
-  /// Raises the rate and the concurrency a little after an answer. A limit that the sender can't reach is dropped.
-  void raise_limits(const DeliveryStart& tried, Timestamp now) noexcept;
+  /// Raises the rate a little after an answer. A limit that the sender can't reach is dropped.
+  void raise_rate(const DeliveryStart& tried) noexcept;
+  /// Fits the concurrency and the slow start to the time that an answer has taken.
+  void adapt_concurrency(const DeliveryStart& tried, Timestamp now, const FlowSettings& settings) noexcept;
+  /// Lowers the concurrency to `most`, unless it is lower already. `reason` is shown to operators.
+  void cut_concurrency(double most, const char* reason) noexcept;
   void begin_possible_outage(const DeliveryStart& tried, SequencedTime now) noexcept;
   /// Call it for each answer. `shows_outage` says that this answer puts the earlier failures down to the endpoint and
   /// not to their events, as when an event that had failed gets one now.
@@ -326,12 +330,13 @@ class FlowControl {
   std::uint64_t last_rate_cut_seq_{0};  ///< Only a request that began after this can cause another cut.
   Timestamp next_send_at_{};
   double concurrency_limit_{kNoLimit};
-  std::uint64_t concurrency_cut_seq_{0};  ///< Only a request that began after this can cause a cut for queueing.
   const char* concurrency_reason_{""};
   Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.
   std::size_t sender_slots_{kUnlimited};
-  std::size_t slow_start_limit_{kUnlimited};  ///< The concurrency while the endpoint is down. Each outcome adds one.
-  Timestamp slow_start_until_{};              ///< `slow_start_limit_` ends then, in case a request hangs.
+  /// The highest load that an answer has shown to be safe. While the endpoint is down, each failure adds one.
+  double slow_start_limit_{flow_constants::kInitialConcurrency};
+  Timestamp awaiting_answer_since_{};  ///< The last answer, or the start of the first request after an idle time.
+  Duration last_latency_{0};
   std::optional<PossibleOutage> possible_outage_;
   PossibleOutage last_outage_;
 };

@@ -21,21 +21,49 @@ std::size_t FlowControl::concurrency_limit() const noexcept {
   return std::max<std::size_t>(most, 1);
 }
 
-// A receiver that is down may have crashed under a burst, so a slow start keeps the next burst from crashing it again.
-bool FlowControl::can_begin_delivery(std::size_t under_way, Timestamp now) const noexcept {
-  return under_way < concurrency_limit() && (under_way < slow_start_limit_ || now >= slow_start_until_);
+// The slow start is no firm limit, since the requests that fill it may hang by their own fault. So one more may begin
+// for each round trip that passes without an answer.
+Timestamp FlowControl::next_send_time(std::size_t under_way) const noexcept {
+  const double excess = static_cast<double>(under_way + 1) - slow_start_limit_;
+  if (excess <= 0) return next_send_at_;
+  const Seconds step = std::max(last_latency_, kMinSlowStartStep);
+  return std::max(next_send_at_, awaiting_answer_since_ + std::chrono::ceil<Duration>(excess * step));
 }
 
 std::size_t FlowControl::starts_allowed_within(Duration time) const noexcept {
   return rate_limit_ == kNoLimit ? kUnlimited : 1 + static_cast<std::size_t>(rate_limit_ * Seconds{time}.count());
 }
 
-/// Returns whether the endpoint was still delivering earlier requests half a timeout after this one began, and has
-/// delivered no clearly later one. A request that is slow by itself is overtaken, or is alone.
-bool FlowControl::has_queued_at_receiver(const DeliveryStart& tried, const FlowSettings& settings) const noexcept {
-  return settings.timeout > 0s && tried.in_flight_count > 1 &&
-         latest_success_start_ - tried.started_at.time < settings.timeout / 20 &&
-         last_delivery_.time - tried.started_at.time > settings.timeout / 2;
+/// Returns whether the request has waited for earlier ones: the endpoint was still delivering those in the second half
+/// of its time, and has delivered no clearly later one. A request that is slow by itself is overtaken, or is alone.
+bool FlowControl::has_queued_at_receiver(const DeliveryStart& tried, Duration took,
+                                         const FlowSettings& settings) const noexcept {
+  return tried.in_flight_count > 1 && latest_success_start_ - tried.started_at.time < settings.timeout / 20 &&
+         last_delivery_.time - tried.started_at.time > took / 2;
+}
+
+// At worst, a receiver handles one request after another, and its latency is then in proportion to the load. So each
+// answer shows a load that is safe: the one at which it would have come just within the tolerated time. For a quick
+// receiver that is far more than the slots. For a slow one that works in parallel, it grows with each round trip.
+//
+// Any answer may raise the limits to that load. Only one that has queued sets a firm limit, and only if it took half
+// the timeout, or has left the slow start no room to grow. Otherwise a receiver whose answers take very different times
+// would get too little.
+void FlowControl::adapt_concurrency(const DeliveryStart& tried, Timestamp now, const FlowSettings& settings) noexcept {
+  const Duration took = std::max<Duration>(now - tried.started_at.time, 1us);
+  const Duration quickest = std::min(min_latency_since_idle_, took);
+  const Seconds tolerated = quickest + (settings.timeout - quickest) * kToleratedQueueShare;
+  const auto load = static_cast<double>(tried.in_flight_count);
+  const double safe_load = settings.timeout > 0s ? std::max(1.0, load * tolerated / took) : kNoLimit;
+  slow_start_limit_ = std::max(slow_start_limit_, safe_load);
+  last_latency_ = took;
+  awaiting_answer_since_ = now;
+  if ((settings.is_near_timeout(took) || slow_start_limit_ < load + 1) && took > 2 * quickest &&
+      has_queued_at_receiver(tried, took, settings))
+    cut_concurrency(safe_load, "queueing");
+  if (now >= concurrency_frozen_until_)
+    concurrency_limit_ = std::clamp(safe_load, concurrency_limit_, concurrency_limit_ + 1);
+  if (concurrency_limit_ >= static_cast<double>(tried.sender_slots)) concurrency_limit_ = kNoLimit;
 }
 
 double FlowControl::max_sender_rate(const DeliveryStart& tried) const noexcept {
@@ -67,21 +95,16 @@ double FlowControl::recent_deliveries(Timestamp now) const noexcept {
                                     : decaying_deliveries_ * std::exp(-Seconds{now - last_delivery_.time}.count());
 }
 
-void FlowControl::cut_concurrency(std::size_t load, const char* reason, SequencedTime now) noexcept {
-  concurrency_limit_ = std::max(1.0, kLimitCutFactor * std::min(concurrency_limit_, static_cast<double>(load)));
-  concurrency_cut_seq_ = now.sequence_number;
+void FlowControl::cut_concurrency(double most, const char* reason) noexcept {
+  concurrency_limit_ = std::clamp(most, 1.0, concurrency_limit_);
   concurrency_reason_ = reason;
 }
 
-void FlowControl::raise_limits(const DeliveryStart& tried, Timestamp now) noexcept {
-  if (rate_limit_ == kNoLimit && concurrency_limit_ == kNoLimit) return;
+void FlowControl::raise_rate(const DeliveryStart& tried) noexcept {
+  if (rate_limit_ == kNoLimit) return;
   const double most = kMaxLimitGrowthPerRoundTrip / static_cast<double>(tried.in_flight_count);
   rate_limit_ *= 1 + std::min(most, std::clamp(kRateGainPerAnswer / rate_limit_, kMinRateGrowth, kMaxRateGrowth));
-  if (now >= concurrency_frozen_until_)
-    concurrency_limit_ +=
-        std::max(kMinConcurrencyIncrease, concurrency_limit_ * std::min(most, kConcurrencyGrowthPerAnswer));
   if (rate_limit_ >= max_sender_rate(tried)) rate_limit_ = kNoLimit;
-  if (concurrency_limit_ >= static_cast<double>(tried.sender_slots)) concurrency_limit_ = kNoLimit;
 }
 
 // An outage may have any cause. One that begins while the load is being raised was caused by it: the receiver has
@@ -113,7 +136,7 @@ void FlowControl::end_possible_outage(bool shows_outage, const DeliveryStart& tr
     possible_outage_.reset();
   }
   if (last_outage_.in_flight_at_start < 2 || !shows_outage || !has_just_recovered(now.time)) return;
-  cut_concurrency(std::exchange(last_outage_.in_flight_at_start, 0), "outage", now);
+  cut_concurrency(kLimitCutFactor * static_cast<double>(std::exchange(last_outage_.in_flight_at_start, 0)), "outage");
   concurrency_frozen_until_ =
       now.time + std::min(kFreezeToOutageRatio * last_outage_.length, kLongestConcurrencyFreeze);
 }

@@ -22,11 +22,10 @@ Throttle::Decision Throttle::try_begin(const Event& event, std::size_t slots, st
   }
 
   const auto is_at_limit = [&](const FlowControl& flow, std::size_t under_way) {
-    if (batch != 0) return under_way >= flow.concurrency_limit();
-    if (!flow.can_begin_delivery(under_way, moment.time)) return true;
-    if (flow.next_send_time() <= moment.time) return false;
-    next_paced_start_ =
-        std::min(next_paced_start_.value_or(Duration::max()), now + (flow.next_send_time() - moment.time));
+    if (under_way >= flow.concurrency_limit()) return true;
+    const Duration wait = flow.next_send_time(under_way) - moment.time;
+    if (batch != 0 || wait <= Duration{0}) return false;
+    next_paced_start_ = std::min(next_paced_start_.value_or(Duration::max()), now + wait);
     return true;
   };
   if (is_at_limit(whole, in_flight_count_)) return Decision::destination_at_limit;
