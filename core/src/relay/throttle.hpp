@@ -44,8 +44,8 @@ class Throttle {
                                    Ticket& ticket);
   /// Reports the outcome to the flow control.
   void end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now);
-  /// If the rate has made an event wait since the last call, returns the earliest time at which such an event may
-  /// begin.
+  /// If the rate or the slow start has made an event wait since the last call, returns the earliest time at which such
+  /// an event may begin.
   [[nodiscard]] std::optional<Duration> take_next_paced_start() noexcept {
     return std::exchange(next_paced_start_, std::nullopt);
   }
