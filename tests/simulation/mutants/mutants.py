@@ -42,8 +42,12 @@ WRITE_ONCE = "one.has_faults() && one.write_once"
 TAKEOVERS = f"{WRITE_ONCE} && one.relays > 1 && one.lease == 3s && one.faults.delay >= 10 && one.traffic.events > 40"
 WINDOWS = "!one.has_faults() && first.slots != 0 && first.receiver.outages.empty() && one.traffic.events > 20"
 SLOW = f"{WINDOWS} && first.receiver.slow == 50 && first.receiver.flaky == 0 && one.traffic.bad == 0"
-QUICK_BACKLOG = (f"{WINDOWS} && one.routes == 1 && first.slots == 16 && first.receiver.usual <= 20ms && "
-                 "one.traffic.shape == Traffic::Shape::backlog && one.traffic.aggregates > 100")
+# Only here must outcomes share commits, and would not do so by themselves while they wait for a slow store. The
+# bound allows a commit each second, so a long history would hide the fault.
+QUICK_BACKLOG = (f"{WINDOWS} && one.routes == 1 && first.slots == 16 && first.receiver.usual == 20ms && "
+                 "first.receiver.has_only_outages() && one.store_takes < 1ms && one.traffic.delayed == 0 && "
+                 "one.traffic.shape == Traffic::Shape::backlog && one.traffic.aggregates > 100 && "
+                 "one.traffic.length <= 30s")
 OUTAGES = ("!one.has_faults() && one.has_preset() && first.receiver.has_only_outages() && "
            "!first.receiver.outages.empty()")
 LIMITED = ("!one.has_faults() && one.has_preset() && first.slots == 16 && one.traffic.aggregates > 100 && "
@@ -202,7 +206,7 @@ MUTANTS = [
                   " set_ready(")]),
     Mutant("an outcome is not due while others are under way", "record", among=WINDOWS,
            code=[(ROUTE_WINDOW, "options.record_within,", "options.record_within * (MUTANT ? 1000 : 1),")]),
-    Mutant("outcomes share no commit", "commits", seed=18039, among=QUICK_BACKLOG,
+    Mutant("outcomes share no commit", "commits", among=QUICK_BACKLOG,
            code=[(ROUTE_WINDOW, ".max_record_delay = ", ".max_record_delay = (MUTANT ? 0 : 1) * ")]),
     Mutant("events that wait for a slot are not given back", "begin", seed=40519,
            among=f"{SLOW} && one.relays > 1 && first.slots == 1 && !one.write_once",
