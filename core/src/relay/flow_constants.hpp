@@ -70,17 +70,17 @@ inline constexpr double kToleratedQueueShare = 0.25;
 /// A slow start begins with this many requests. If several relays began with all their slots, a receiver with one
 /// worker would let most requests time out, and no answer would show the relays why.
 inline constexpr double kInitialConcurrency = 4;
-/// While no answer comes, a slow start adds requests at this interval at most. So events that hang at a relay's start
-/// keep the last of 16 slots unused for about four seconds.
+/// While no answer comes, a slow start waits at least this long before each further request. So if a relay's first
+/// events all hang, it takes about four seconds to use all 16 slots.
 inline constexpr Duration kMinSlowStartStep = 350ms;
 /// Each answer adds this many deliveries a second to the rate, within the two fractions below. A low rate thus grows
 /// faster in proportion than a high one, so relays that share a limit end up with equal parts of it.
 inline constexpr double kRateGainPerAnswer = 0.75;
 inline constexpr double kMinRateGrowth = 0.01;
 inline constexpr double kMaxRateGrowth = 0.035;
-/// The most that a limit grows in one round trip, as a fraction. The receiver's reaction to a higher limit is only seen
-/// a round trip later, so the limit must not run away meanwhile.
-inline constexpr double kMaxLimitGrowthPerRoundTrip = 0.3;
+/// The most that the rate grows in one round trip, as a fraction. The receiver's reaction to a higher rate is only seen
+/// a round trip later, so the rate must not run away meanwhile.
+inline constexpr double kMaxRateGrowthPerRoundTrip = 0.3;
 /// A cut lowers the rate at least to twice the last second's deliveries. Those may be few only because little was sent,
 /// so this shortcut stops at this many deliveries a second.
 inline constexpr double kMinRateAfterSteepCut = 30;

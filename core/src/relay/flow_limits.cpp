@@ -102,7 +102,7 @@ void FlowControl::cut_concurrency(double most, const char* reason) noexcept {
 
 void FlowControl::raise_rate(const DeliveryStart& tried) noexcept {
   if (rate_limit_ == kNoLimit) return;
-  const double most = kMaxLimitGrowthPerRoundTrip / static_cast<double>(tried.in_flight_count);
+  const double most = kMaxRateGrowthPerRoundTrip / static_cast<double>(tried.in_flight_count);
   rate_limit_ *= 1 + std::min(most, std::clamp(kRateGainPerAnswer / rate_limit_, kMinRateGrowth, kMaxRateGrowth));
   if (rate_limit_ >= max_sender_rate(tried)) rate_limit_ = kNoLimit;
 }

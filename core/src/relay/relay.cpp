@@ -206,7 +206,8 @@ void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
     // because the window is full. `looked` says that the store was really asked for events.
     const bool has_written =
         (result.looked || dispatcher.held_event_count() == 0 || has_slow_events_) && repository_.write_deferred();
-    // It also claims the rows of slow events then, after which wait_for_work() would miss a commit from in between.
+    // write_deferred() also claims the rows of slow events. wait_for_work() reports only commits since the last claim,
+    // so one more step must look for the events that were committed just before that one.
     result.more = result.more || has_written || has_slow_events_;
     // A relay with slow work gives up its partitions only when all those rows are written.
     const auto is_slow = [](const Route& route) { return route.transport != nullptr && route.gate->is_slow(); };
