@@ -257,6 +257,20 @@ TEST_CASE_METHOD(Windowed,
   CHECK(slots.has_begun("suspect"));
 }
 
+TEST_CASE_METHOD(Windowed, "an event that may crash the relay gets its turn in a steady stream of slow deliveries") {
+  slots.count = 16;
+  append_suspect();
+  append({"slow"});
+  run();
+  for (int second = 0; second < 10; ++second) {
+    append_each("slow-" + std::to_string(second) + '-', 1);
+    run();
+    run_for(1s);
+  }
+  CHECK(slots.has_begun("suspect"));
+  CHECK(get("suspect").version == 3);  // It was claimed by the relay that crashed, once in vain, and now.
+}
+
 TEST_CASE_METHOD(Windowed, "an event that may crash its relay is not claimed again and again while a batch is sent") {
   options.overlap = true;
   options.claim.limit = 1;

@@ -45,7 +45,7 @@ Timestamp LockedGate::flow_time_from_store_time(Timestamp now) noexcept {
 }
 
 std::size_t LockedGate::max_events_per_pass(Timestamp now) const noexcept {
-  std::size_t most = shared_.single_event_passes_left > 0 ? 1 : kUnlimited;
+  std::size_t most = is_isolating() ? 1 : kUnlimited;
   if (gate_.probe_interval() > Duration{0}) most = probe_interval_end(now) ? 0 : 1;
   return std::min(most, whole_destination().claim_limit(now));
 }
@@ -77,7 +77,7 @@ Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Times
     shared_.exclusive_pass_number = pass.number_;
     shared_.exclusive_pass_until = now + (is_probe ? kMaxProbeDuration : kMaxRampStepDuration);
   }
-  pass.single_ = shared_.single_event_passes_left > 0;
+  pass.single_ = is_isolating();
   if (pass.single_) --shared_.single_event_passes_left;
   return pass;
 }
@@ -247,7 +247,7 @@ void Gate::try_now(Timestamp now) {
   LockedGate gate(*this);
   gate.flow().try_now(gate.flow_time_from_store_time(now));
   shared_->last_unsuccessful_try.reset();
-  if (shared_->single_event_passes_left == 0) shared_->exclusive_pass_until = {};
+  if (!gate.is_isolating()) shared_->exclusive_pass_until = {};
 }
 
 Timestamp Gate::next_time(Timestamp now) {

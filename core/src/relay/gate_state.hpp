@@ -86,6 +86,7 @@ class LockedGate {
   [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
   [[nodiscard]] bool isolate(Gate::Pass& pass, Timestamp now);
   [[nodiscard]] Timestamp next_admission_time(Timestamp now);
+  [[nodiscard]] bool is_isolating() const noexcept { return shared_.single_event_passes_left > 0; }
   /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
   Gate::Report account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
   /// Ends the series of failures ("run") of an endpoint or of the whole destination, although this relay has delivered

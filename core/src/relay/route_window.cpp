@@ -95,8 +95,7 @@ RouteWindow::ClaimCapacity RouteWindow::claim_capacity() {
   WindowLoad load = window_.load();
   const WindowLimits most = update_limits(load);
   const std::size_t bytes = dependencies_.options.claim.max_bytes;
-  if (no_claims_until_ && load.event_count() > 0 && window_.stopwatch_time() < *no_claims_until_) return {};
-  no_claims_until_.reset();
+  if (isolation_wait_end(load)) return {};
   // Events that were given back after waiting too long are left to other relays, and not claimed in advance again.
   if (late_events_released_at_ >= load.last_start_at) load.events_in_horizon = 0;
   // Large events that hang get room of their own, or they would keep all others out.
@@ -165,12 +164,18 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
 // if the window is empty, or has only deliveries that hang. Otherwise it starts to empty the window, and returns false.
 bool RouteWindow::make_room_for_crash_suspect() {
   const WindowLoad load = window_.load();
-  if (load.event_count() == 0 ||
-      (load.event_count() == load.under_way && window_.stopwatch_time() >= load.last_start_at + kMaxWaitInWindow))
-    return true;
+  if (load.event_count() == load.under_way && !isolation_wait_end(load)) return true;
   window_.give_back();
-  no_claims_until_ = load.last_start_at + kMaxWaitInWindow;
   return false;
+}
+
+// Each of the single claims that follow a crash suspect may be the one that reaches it. If only some of them waited, a
+// steady stream of slow deliveries would keep the suspect from ever being alone.
+std::optional<Duration> RouteWindow::isolation_wait_end(const WindowLoad& load) const {
+  const Duration end = load.last_start_at + kMaxWaitInWindow;
+  const bool waits =
+      load.event_count() > 0 && LockedGate(*route_.gate).is_isolating() && window_.stopwatch_time() < end;
+  return waits ? std::optional(end) : std::nullopt;
 }
 
 // Gives back the events that have waited too long, reports a delivery that hangs, and tells the gate whether deliveries
@@ -250,8 +255,7 @@ std::optional<Duration> RouteWindow::next_step_time() {
   std::optional<Duration> first;
   for (const auto& due :
        {window_.announce_record_time(), window_.next_overdue_release_time(), follower_release_time(load),
-        are_deliveries_slow_ ? std::nullopt : time_when_busy_slots_count_as_slow(load),
-        load.event_count() > 0 && no_claims_until_ > window_.stopwatch_time() ? no_claims_until_ : std::nullopt})
+        are_deliveries_slow_ ? std::nullopt : time_when_busy_slots_count_as_slow(load), isolation_wait_end(load)})
     if (due) first = std::min(*due, first.value_or(*due));
   return first;
 }

@@ -82,6 +82,8 @@ class RouteWindow {
   [[nodiscard]] WindowLimits update_limits(const WindowLoad& load);
   /// If followers fill the window while slots are idle, returns when they should go back to the store.
   [[nodiscard]] std::optional<Duration> follower_release_time(const WindowLoad& load);
+  /// While the gate isolates a crash suspect, returns until when a claim must wait for the window's other events.
+  [[nodiscard]] std::optional<Duration> isolation_wait_end(const WindowLoad& load) const;
   void report_hanging_delivery(const WindowLoad& load, Duration now);
   /// If all slots are busy, returns the time from which deliveries count as slow unless a slot becomes free.
   [[nodiscard]] std::optional<Duration> time_when_busy_slots_count_as_slow(const WindowLoad& load) const;
@@ -103,7 +105,6 @@ class RouteWindow {
   /// claim_capacity() claims none in advance.
   std::optional<Duration> late_events_released_at_;
   std::optional<Duration> followers_released_for_;  ///< WindowLoad::last_start_at when they were last given back.
-  std::optional<Duration> no_claims_until_;  ///< Set by make_room_for_crash_suspect(): nothing is claimed until then.
 };
 
 }  // namespace waybill
