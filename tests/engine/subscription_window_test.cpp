@@ -81,6 +81,20 @@ TEST_CASE_METHOD(SubscriptionWindow,
   CHECK(first_stats().delivered == followers + 2);
 }
 
+TEST_CASE_METHOD(SubscriptionWindow, "delayed events behind a hanging delivery do not hide other delayed events") {
+  const auto append_delayed = [&](const std::string& number, const std::string& aggregate, Duration delay) {
+    NewEvent event = make_event(number, "orders", aggregate);
+    event.next_retry_time = clock->now() + delay;
+    append(event);
+  };
+  append_delayed("slow", "hot", 1s);
+  for (int at = 0; at < 300; ++at) append_delayed("f" + std::to_string(at), "hot", 5s);
+  append_delayed("other", "cold", 6s);
+  drain();
+  wait(1s);
+  play({[&] { wait(10s); }, [&] { CHECK(slots.begun == Names{"slow", "other"}); }});
+}
+
 TEST_CASE_METHOD(SubscriptionWindow, "a retry is sent on time while another delivery hangs") {
   slots.answers["flaky"] = Outcome::retry("500");
   append({"slow", "flaky"});

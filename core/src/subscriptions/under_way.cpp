@@ -88,7 +88,9 @@ std::vector<HeldDelivery> InFlightDeliveries::read_due_deliveries(Tables& tables
   };
   std::vector<HeldDelivery> due = tables.held_by_time(subscription, until, most);
   if (std::none_of(due.begin(), due.end(), is_busy)) return due;
-  if (due.size() == most) due = tables.held_by_time(subscription, until, most + in_flight_events_.size());
+  // Besides the deliveries in flight, the first follower of each aggregate may have a due time, as a delayed one has.
+  if (due.size() == most)
+    due = tables.held_by_time(subscription, until, most + in_flight_events_.size() + in_flight_aggregates_.size());
   std::erase_if(due, is_busy);
   due.resize(std::min(due.size(), most));
   return due;
