@@ -46,6 +46,22 @@ TEST_CASE("a gate lets all through, and says what is known of its destination") 
   CHECK(gate.state() == succeeding(100, {std::nullopt, std::nullopt, "time-out", kNow + 2s}));
 }
 
+TEST_CASE("a relay does not leave its events to others because one of its own workers is claiming") {
+  Gate gate;
+  gate.set_probing({.in_proportion = true});
+  (void)send(gate, kNow, Outcome::unavailable("refused"));
+  (void)send(gate, kNow + 1s);  // Claims now ramp up, so one worker at a time gets a pass.
+  Outcome timeout = Outcome::unavailable("no answer");
+  timeout.in_doubt = true;
+  Gate::Pass failing = gate.admit(1, kNow + 3s);
+  (void)gate.report(failing, std::vector<Event>(1), all(1, timeout), kNow + 3s);
+  REQUIRE(gate.is_down());
+  REQUIRE(gate.may_deliver(kNow + 5s));
+  const Gate::Pass pass = gate.admit(100, kNow + 5s);
+  REQUIRE(gate.next_time(kNow + 5s) > kNow + 5s);
+  CHECK(gate.may_deliver(kNow + 5s));
+}
+
 TEST_CASE("an event's own failure is a last error, too, and no outage") {
   Gate gate;
   CHECK(send(gate, kNow, Outcome::rejected("400")) == 100);

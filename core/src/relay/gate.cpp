@@ -265,12 +265,14 @@ std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
   return probe ? std::min(gate.to_store_time(*probe), look.value_or(Timestamp::max())) : look;
 }
 
+// Only a probe under way counts as a reason. If any exclusive pass did, the answer would change with each claim, and so
+// would the relay's partitions.
 bool Gate::may_deliver(Timestamp now) {
   LockedGate gate(*this);
   now = gate.flow_time_from_store_time(now);
-  const bool is_down = gate.whole_destination().down_since() || probe_interval() > Duration{0};
+  const bool is_probing = gate.whole_destination().is_probing() || probe_interval() > Duration{0};
   return is_paused() || (!gate.flow().yields_to_other_relays(now, gate.settings()) &&
-                         (!is_down || gate.next_admission_time(now) <= now));
+                         (!is_probing || gate.next_admission_time(now) <= now));
 }
 
 bool Gate::is_down() const {
