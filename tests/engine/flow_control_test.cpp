@@ -35,6 +35,18 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.is_healthy_and_unlimited());
 }
 
+TEST_CASE_METHOD(Flowing, "new events no longer go one at a time once a probe has reached the endpoint") {
+  const Sent earlier = begin(fresh());
+  send_new(1, Outcome::unavailable("connection refused"));
+  now += 1s;
+  end(earlier, doubtful());
+  REQUIRE(flow.claim_limit(now) == 1);
+  send_new(1, doubtful(), 10s);
+  CHECK(flow.condition() == DestinationCondition::down);
+  CHECK(flow.claim_limit(now) == kUnlimited);
+  CHECK(flow.retry_limit(now, settings) == 0);
+}
+
 TEST_CASE_METHOD(Flowing, "an endpoint is down after one second of ambiguous failures, or after sixteen in a row") {
   send_new(1);
   SECTION("a second") {

@@ -223,6 +223,8 @@ void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& out
     return;
   if (!settings.probing_rules.in_proportion)
     return begin_pause(ProbeReason::after_ambiguous_failure, outcome, tried, now, settings);
+  // The endpoint can be reached again, so new events need not wait for each other, even if the first ones hang.
+  if (is_unreachable() && tried.started_at.sequence_number > pause_start_seq_) probe_reason_ = ProbeReason::none;
   // While the endpoint is down, only a failed probe counts as a further outage.
   if (!down_since_ || tried.started_at.time >= next_retry_round_ || tried.in_flight_count == 1) mark_down(now.time);
   if (outcome.retry_after)
