@@ -260,5 +260,13 @@ TEST_CASE_METHOD(Flowing, "failures recorded by another relay throttle this rela
   CHECK(flow.is_healthy_and_unlimited());
 }
 
+TEST_CASE_METHOD(Flowing, "the probe of an endpoint that is also down is overdue two seconds after its pause") {
+  send_new(3, Outcome::retry("HTTP 500"));
+  send_new(1, GENERATE(Outcome::unavailable("refused", 60s), refusal(60s)));
+  REQUIRE(flow.condition() == DestinationCondition::down);
+  CHECK_FALSE(flow.is_probe_overdue(now + 62s));
+  CHECK(flow.is_probe_overdue(now + 63s));
+}
+
 }  // namespace
 }  // namespace waybill::test

@@ -370,7 +370,8 @@ bool FlowControl::is_failure_run_over(const FailureRun& run) const noexcept {
 }
 
 bool FlowControl::is_probe_overdue(Timestamp now) const noexcept {
-  return failure_run_ && !down_since_ && now > std::max(next_retry_round_, last_failure_at_) + kProbeOverdueAfter;
+  return failure_run_ &&
+         now > std::max({next_retry_round_time(), last_failure_at_, pause_end_, probe_deadline_}) + kProbeOverdueAfter;
 }
 
 void FlowControl::merge_stored_failure_run(const FailureRun& noted) noexcept {
