@@ -26,6 +26,28 @@ TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never
   CHECK(flow.is_healthy_and_unlimited());
 }
 
+TEST_CASE_METHOD(Flowing, "retries need no pause while they get another error than the one that has lasted") {
+  const auto pauses_after = [&](const char* before, Outcome outcome, const char* reason) {
+    Event event = failed(fresh());
+    event.fail_reason = before;
+    outcome.reason = reason;
+    now += 30s;
+    send(event, outcome);
+    return flow.retry_limit(now, settings) == 0;
+  };
+  const Outcome failure = GENERATE(Outcome::retry(""), doubtful());
+  send_new(16, doubtful());
+  // No retry has repeated an error yet, so each may have a text of its own.
+  CHECK(pauses_after("request 1 has failed", failure, "request 2 has failed"));
+  CHECK(pauses_after("HTTP 502: at 10:00", doubtful(), "HTTP 502: at 10:01"));
+  CHECK(pauses_after("HTTP 502: at 10:00", overload(), "HTTP 429"));
+  CHECK(pauses_after("HTTP 422", failure, "HTTP 422"));  // This event was bad before the outage.
+  CHECK_FALSE(pauses_after("HTTP 502: at 10:00", failure, "HTTP 403: no such user"));
+  CHECK_FALSE(pauses_after("HTTP 502: at 10:01", failure, "HTTP 422"));
+  CHECK(pauses_after("HTTP 422", doubtful(), "HTTP 502"));
+  CHECK(pauses_after("HTTP 403: no such user", failure, "HTTP 403: no such user"));
+}
+
 TEST_CASE_METHOD(Flowing,
                  "a failure does not count against the endpoint if another event succeeded while it was in flight") {
   const std::vector<Sent> all = fill_slots();

@@ -28,6 +28,8 @@ inline constexpr Duration kMaxHonoredRetryAfter = 24h;
 /// The number of retries that are sent after each pause. It is above 1, so that a few bad events can't keep the good
 /// ones waiting.
 inline constexpr std::size_t kRetriesAfterEachPause = 5;
+/// The most classes of errors that are remembered for one endpoint. Outages have few, but events may each have one.
+inline constexpr std::size_t kMaxLastingErrors = 16;
 /// One customer's refused events may stand in front of all others. Rounds that grow so fast pass 300 of them in three
 /// pauses, while a receiver that refuses everything gets no more than the largest round after each.
 inline constexpr std::size_t kProbeBatchGrowth = 4;

@@ -42,6 +42,9 @@ Duration retry_after_of(const Outcome& outcome) {
   return std::min(outcome.retry_after.value_or(0s), kMaxHonoredRetryAfter);
 }
 
+/// Returns the part before the first colon, such as "HTTP 502". The rest often has a time or a request's id.
+std::string error_class_of(const std::string& reason) { return reason.substr(0, reason.find(':')); }
+
 }  // namespace
 
 std::size_t FlowControl::claim_limit(Timestamp now) const noexcept {
@@ -180,6 +183,8 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
                 settings);
     if (!outcome.never_counts) return;
   }
+  const bool has_error_changed = track_lasting_error(event, outcome);
+  if (has_error_changed) next_retry_round_ = now.time;
   if (!weight) weight = failure_weight_of(event, outcome, settings);
   // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
   if (last_delivery_.sequence_number > tried.started_at.sequence_number || weight == FailureWeight::none) return;
@@ -192,7 +197,24 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
     count_ambiguous_failure(event, outcome, tried, now, settings);
   if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !down_since_))
     extend_failure_run(event, outcome, *weight, now.time);
-  next_retry_round_ = now.time + next_pause_length(now.time, settings);
+  if (!has_error_changed) next_retry_round_ = now.time + next_pause_length(now.time, settings);
+}
+
+// During an outage, good and bad events fail alike, and any number of bad ones may then stand first among the retries.
+// With a pause after every few, the good ones would wait for hours. But the first bad probe shows the end of the outage
+// too, by getting another error than before.
+//
+// An error counts as lasting only once a retry has repeated it, and ceases to when it takes the place of another.
+// Otherwise a receiver whose errors all differ, or alternate, would get retries without any pause.
+bool FlowControl::track_lasting_error(const Event& event, const Outcome& outcome) {
+  if (!event.fail_reason) return false;
+  const std::string before = error_class_of(*event.fail_reason);
+  const std::string error = error_class_of(outcome.reason);
+  if (lasting_errors_.size() > kMaxLastingErrors) lasting_errors_.clear();
+  if (before == error) lasting_errors_.insert(error);
+  if (before == error || outcome.overloaded || !lasting_errors_.contains(before)) return false;
+  lasting_errors_.erase(error);
+  return true;
 }
 
 bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow) {

@@ -14,7 +14,7 @@
 //     then a larger round of events is tried.
 //  3. Retries get a quarter of the slots, and each successful retry makes room for two more. After 16 failures in a
 //     row, or while the endpoint is down, only a few retries are sent after each pause. One delivery releases all of
-//     them.
+//     them, and the pauses are left out for as long as retries get another error than they had.
 //  4. Two limits adapt, like the congestion window of TCP: overload cuts a limit, and answers raise it. The rate is cut
 //     when the endpoint says that it is overloaded. The concurrency is cut when requests queue up there, or when
 //     raising the load has brought the endpoint down. It starts low, and rises as far as the answers' times allow.
@@ -56,6 +56,7 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <set>
 #include <unordered_map>
 
 #include "flow_constants.hpp"
@@ -241,6 +242,8 @@ class FlowControl {
   /// has failed in this way before, and other events were delivered in between. `is_slow` says that the failure took
   /// long, which defers the event at once (see RefusedEvent).
   [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow);
+  /// Returns whether the event has last failed with an error that has lasted, and now fails with another one.
+  [[nodiscard]] bool track_lasting_error(const Event& event, const Outcome& outcome);
   /// Returns how much this failure says about the endpoint, rather than about the event.
   [[nodiscard]] FailureWeight failure_weight_of(const Event& event, const Outcome& outcome,
                                                 const FlowSettings& settings) const;
@@ -299,8 +302,9 @@ class FlowControl {
   std::size_t timeout_streak_{0};
   Timestamp streak_started_at_{};
   Timestamp last_failure_at_{};
-  Timestamp next_retry_round_{};         ///< When the next round of retries may be sent.
-  std::size_t earned_retry_credits_{0};  ///< Extra retries for the next claim: two for each that has succeeded.
+  Timestamp next_retry_round_{};          ///< When the next round of retries may be sent.
+  std::size_t earned_retry_credits_{0};   ///< Extra retries for the next claim: two for each that has succeeded.
+  std::set<std::string> lasting_errors_;  ///< See track_lasting_error().
   std::unordered_map<std::int64_t, RefusedEvent> refused_events_;  ///< The key is the event's id.
   /// The SequencedTime::sequence_number at which a refused event was last delivered.
   std::uint64_t last_refused_event_success_seq_{0};
