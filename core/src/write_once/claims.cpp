@@ -88,8 +88,8 @@ bool Connection::is_store_claim_safe(const ClaimRequest& request) const {
          });
 }
 
-// Returns whether this worker must use usual claims: either the whole relay must (it has a conflicting relay or slow
-// deliveries), or the worker has recently found too many blocked events at the front of the queue.
+// Returns whether this worker must use usual claims: either the whole relay must (Shared::must_claim_rows()), or the
+// worker has recently found too many blocked events at the front of the queue.
 bool Connection::must_claim_rows(Timestamp time) const {
   return shared_->must_claim_rows() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod);
 }

@@ -16,7 +16,8 @@ WriteOnce::Shared::Shared(WriteOnceOptions given)
     : options(std::move(given)),
       lease(options.group, options.owner, options.lease, std::max<std::size_t>(options.gates.size(), 1),
             options.stopwatch),
-      is_probe_waiting_(lease.routes()) {}
+      is_probe_waiting_(lease.routes()),
+      is_in_trouble_(lease.routes()) {}
 
 // A worker serves one route, which is the first that its request takes events of.
 std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
@@ -43,14 +44,19 @@ bool WriteOnce::Shared::is_all_work_in_rows() const {
                       [](const auto& one) { return one.second.is_unclaimed(); });
 }
 
-// Returns whether at least one route is slow, and every other one is slow, paused or down.
-bool WriteOnce::Shared::are_active_routes_slow() const {
-  const auto is_slow = [](const std::shared_ptr<Gate>& gate) { return gate->is_slow(); };
-  const auto is_quick = [](const std::shared_ptr<Gate>& gate) {
-    return !gate->is_slow() && !gate->is_paused() && !gate->is_down();
-  };
-  return std::any_of(options.gates.begin(), options.gates.end(), is_slow) &&
-         std::none_of(options.gates.begin(), options.gates.end(), is_quick);
+// Returns whether at least one route is slow or in trouble, and every other one is too, or is paused or down. A relay
+// in trouble must not keep partitions just because nobody wants them: a slow one wants none, and yet can claim no
+// event while another relay has a lease.
+bool WriteOnce::Shared::would_hold_up_other_relays() const {
+  bool holds_up = false;
+  for (std::size_t route = 0; route < options.gates.size(); ++route) {
+    const Gate& gate = *options.gates[route];
+    if (gate.is_slow() || is_in_trouble_[route])
+      holds_up = true;
+    else if (!gate.is_paused() && !gate.is_down())
+      return false;
+  }
+  return holds_up;
 }
 
 // Returns whether the relay wants partitions of this route. A gate closes as soon as it admits a probe, but the probe
@@ -78,6 +84,7 @@ bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
 // (one that takes the same events but ignores the lease) waits at its start for this one, so while the lease may still
 // run, the list of relays is checked every kLeaseCheckInterval.
 bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now) {
+  for (std::size_t route = 0; route < lease.routes(); ++route) is_in_trouble_[route] = !wants_partitions_of(route, now);
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
   if ((has_conflicting_relay_ || is_awaited) && !is_recent(conflict_checked_at_, now, kLeaseCheckInterval))
     check_for_conflicting_relay(store, now);

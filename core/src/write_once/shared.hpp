@@ -72,9 +72,9 @@ class WriteOnce::Shared {
   /// Returns the partitions that the relay holds of any route.
   [[nodiscard]] Partitions partitions_held_by_any_route() const;
   /// Returns whether the relay must claim every event and write every row at once. That is so if a conflicting relay
-  /// runs, which sees only the rows, or if deliveries are so slow that holding partitions would keep work from relays
-  /// with free slots.
-  [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || are_active_routes_slow(); }
+  /// runs, which sees only the rows, or if deliveries are slow or keep failing, so that holding partitions would keep
+  /// work from relays that could do it.
+  [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || would_hold_up_other_relays(); }
   /// Sets the function that detects conflicting relays, unless the options have one. Unlike the other methods, it locks
   /// the mutex itself.
   void set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search);
@@ -93,7 +93,7 @@ class WriteOnce::Shared {
   [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
   [[nodiscard]] bool is_claiming_often(Timestamp now) const;
   [[nodiscard]] bool is_all_work_in_rows() const;
-  [[nodiscard]] bool are_active_routes_slow() const;
+  [[nodiscard]] bool would_hold_up_other_relays() const;
   [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
   [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
@@ -104,6 +104,7 @@ class WriteOnce::Shared {
   /// length after this.
   std::optional<Timestamp> leased_at_;
   std::vector<bool> is_probe_waiting_;  ///< For each route, whether a probe waits for an event.
+  std::vector<bool> is_in_trouble_;  ///< For each route, whether yield_partitions() last found it left to other relays.
   std::function<bool(IEventRepository&)> finds_conflicting_relay_{options.has_rival};
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;
