@@ -34,13 +34,6 @@ namespace {
 
 /// Most locks are those of another relay or of the heartbeat, and last for one commit.
 constexpr Duration kFirstLockedRowRetryDelay = std::chrono::milliseconds{5};
-/// The store also reports the due times of retries that a gate holds back, and a claim at each of them would find
-/// nothing. So while any are held, a due time wakes the relay no sooner than this.
-constexpr Duration kMinWaitWhileRetriesAreHeld = std::chrono::milliseconds{50};
-
-bool holds_back_retries(const RouteRule& route) {
-  return route.retries && (route.retries->all == 0 || !route.retries->most.empty());
-}
 
 void skip_locked_rows(std::span<Settlement> settlements) {
   for (Settlement& settlement : settlements) settlement.skip_locked = true;
@@ -384,9 +377,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   result.at_rest = exchanged.claimed.at_rest;
   result.limited = exchanged.claimed.limited;
   result.rescan_in = exchanged.claimed.rescan_in;
-  result.next_due = exchanged.claimed.next_due;
-  if (result.next_due && std::any_of(request.routes.begin(), request.routes.end(), holds_back_retries))
-    result.next_due = std::max(*result.next_due, last_store_time_ + kMinWaitWhileRetriesAreHeld);
+  result.next_due = next_claim_time(exchanged.claimed.next_due, request, last_store_time_);
   return claimed;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // Constants and helpers that routes, subscriptions and write-once delivery share.
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <random>
@@ -18,6 +19,17 @@ inline constexpr Duration kMayDeliverPollInterval = std::chrono::milliseconds{10
 
 /// An event that has not begun so long after its claim goes back to the store.
 inline constexpr Duration kMaxWaitInWindow = std::chrono::seconds{2};
+
+/// Returns when to claim again, if the next event falls due at `next_due`. That may be a retry which a gate holds back,
+/// and a claim at each such time would find nothing. So while any are held, due times wake the relay less often.
+[[nodiscard]] inline std::optional<Timestamp> next_claim_time(std::optional<Timestamp> next_due,
+                                                              const ClaimRequest& request, Timestamp now) {
+  constexpr Duration kMinWaitWhileRetriesAreHeld = std::chrono::milliseconds{50};
+  const bool holds_retries = std::any_of(request.routes.begin(), request.routes.end(), [](const RouteRule& route) {
+    return route.retries && (route.retries->all == 0 || !route.retries->most.empty());
+  });
+  return next_due && holds_retries ? std::max(*next_due, now + kMinWaitWhileRetriesAreHeld) : next_due;
+}
 
 [[nodiscard]] inline std::function<double()> random_source() {
   return [engine = std::mt19937_64(std::random_device{}())]() mutable {

@@ -19,6 +19,7 @@
 #include "fan_out.hpp"
 #include "noted_failing.hpp"
 #include "relay/gate_state.hpp"
+#include "relay/running.hpp"
 #include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {
@@ -29,6 +30,8 @@ namespace {
 constexpr std::size_t kMaxUnbatchedSettlements = 32;
 constexpr std::size_t kMaxRowsReadPerTxn = 32'000;
 constexpr std::size_t kMaxClaimedBytesPerTxn = 32U << 20;
+/// A claim that has to get past waiting deliveries examines at least this many, however small the batch is.
+constexpr std::size_t kMinRowsExamined = 100;
 /// All leases on a subscription together list at most this many deliveries, since they must fit into its state.
 constexpr std::size_t kMaxLeasedDeliveries = 10'000;
 
@@ -291,7 +294,7 @@ void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<
   const std::size_t most = request.limit;
   // The last claim met deliveries that must wait, and made them held. If only `most` were examined, a window with
   // little room would need many transactions to get past the rest of them.
-  if (worker.examines_full_batch) request.limit = dispatcher->options().claim.limit;
+  if (worker.examines_full_batch) request.limit = std::max(dispatcher->options().claim.limit, kMinRowsExamined);
   InFlightDeliveries under_way(request.ordering, worker.aggregate_cache);
   if (open)
     for (const HeldDelivery& row : pending_change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
@@ -363,8 +366,8 @@ bool LeaseUpdater::execute_claim(ClaimPlan& plan) {
                                              event_cache_, plan.max_deliveries, plan.in_flight);
   worker.last_claim_txn_number = txn_.shared_state.write_txn_count;
   worker.examines_full_batch = claim.has_deferred_deliveries;
-  Timestamp next_work_at =
-      claim.may_have_more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.other_lease_ends_at);
+  const Timestamp next_due = next_claim_time(claim.next_due, plan.request, txn_.now).value_or(Worker::kNoWork);
+  Timestamp next_work_at = claim.may_have_more ? Timestamp{} : std::min(next_due, plan.other_lease_ends_at);
   if (claim.refused_by_gate > 0)
     next_work_at = std::min(next_work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
   exchange_outcome_.next_work_at.emplace_back(id, next_work_at);

@@ -145,13 +145,7 @@ std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest&
       under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, most + 2 * kMaxDueWaitingForGate);
   const auto later =
       std::find_if(rows.begin(), rows.end(), [&](const HeldDelivery& row) { return row.due > txn_.now; });
-  // While the gate holds all retries, its next round wakes the relay, and one more that falls due need not.
-  const auto& retries = request.routes.front().retries;
-  const bool holds_retries = retries && retries->all == 0;
-  if (later != rows.end())
-    claim.next_due = std::find_if(later, rows.end() - 1, [&](const HeldDelivery& row) {
-                       return !holds_retries || !is_retry(row);
-                     })->due;
+  if (later != rows.end()) claim.next_due = later->due;
   rows.erase(later, rows.end());
   // The events are needed only for limits on single endpoints. Otherwise the blank event `any` stands in for all.
   EventCache without_payloads(tables_, EventCache::ReadMode::events);
