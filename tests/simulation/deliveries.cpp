@@ -39,8 +39,8 @@ void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now)
                                   .is_bad = plan.receiver.when_bad && event.aggregate_id.starts_with(kBadAggregate),
                                   .is_cancelled_when_dead = event.event_type == kCancelledType,
                                   .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
-    one.line->emplace(id, &one);
-    if (one.line->size() == 1) set_ready(one, one.due);
+    one.line->events.emplace(id, &one);
+    if (one.line->events.size() == 1) update_first(*one.line);
   }
 }
 
@@ -57,9 +57,16 @@ void Deliveries::set_ready(Owed& one, std::optional<Duration> ready) {
 }
 
 void Deliveries::leave_line(Owed& one) {
-  if (one.line->erase(one.id) == 0 || one.line->empty()) return;
-  Owed& next = *one.line->begin()->second;
-  if (next.requests == 0 && !next.ready) set_ready(next, std::max(next.due, elapsed()));
+  if (one.line->events.erase(one.id) != 0) update_first(*one.line);
+}
+
+// Without order, a window still sends the events of one aggregate one after the other. So the first one also waits for
+// a later one that has passed it, as one may while the first is delayed.
+void Deliveries::update_first(Line& line) {
+  if (line.events.empty()) return;
+  Owed& first = *line.events.begin()->second;
+  if (first.requests > 0 || first.ready.has_value() == (line.under_way == 0)) return;
+  set_ready(first, first.ready ? std::nullopt : std::optional(std::max(first.due, elapsed())));
 }
 
 void Deliveries::begun(Owed& one) {
@@ -72,13 +79,16 @@ void Deliveries::begun(Owed& one) {
          [&] { return one.event_no + " is sent before it is due"; });
   set_ready(one, std::nullopt);
   if (one.requests++ == 0) one.first_begun = elapsed();
+  if (world_.scenario.ordering != Ordering::none) return;
+  ++one.line->under_way;
+  update_first(*one.line);
 }
 
 void Deliveries::arrived(Owed& one) {
   one.has_arrived = true;
   const Scenario& scenario = world_.scenario;
   if (!scenario.destinations[one.destination].is_subscription || scenario.ordering == Ordering::none) return;
-  for (const auto& [id, earlier] : *one.line) {
+  for (const auto& [id, earlier] : one.line->events) {
     if (id >= one.id) return;
     if (earlier->has_arrived || earlier->may_be_skipped) continue;
     const Stored state = stored_state(*earlier);
@@ -97,8 +107,11 @@ void Deliveries::ended(Owed& one, const Event& event, const Outcome& outcome, Du
   one.is_delivered = one.is_delivered || outcome.kind == Outcome::Kind::delivered;
   // The answer that kills an event lets its followers go, before it is recorded.
   one.may_be_skipped = one.may_be_skipped || (is_fatal && scenario.dead_head == DeadHead::skip);
-  // Without order, a window still sends the events of one aggregate one after the other.
   if (one.is_delivered || one.may_be_skipped || scenario.ordering == Ordering::none) leave_line(one);
+  if (scenario.ordering == Ordering::none) {
+    --one.line->under_way;
+    update_first(*one.line);
+  }
   set_ready(one, one.is_delivered || is_fatal ? std::nullopt : std::optional(elapsed() + wait));
 }
 

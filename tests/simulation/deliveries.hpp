@@ -15,14 +15,22 @@ namespace waybill::simulation {
 
 class World;
 
+struct Owed;
+
+/// One aggregate's events that have not been delivered.
+struct Line {
+  std::map<std::int64_t, Owed*> events;
+  int under_way{0};  ///< It is counted only without order, where any of them may be under way.
+};
+
 /// One event on its way to one destination.
 struct Owed {
   std::int64_t id{0};
   std::size_t destination{0};
   std::string event_no;
   std::string topic;
-  std::map<std::int64_t, Owed*>* line{nullptr};  ///< Its aggregate's events that have not been delivered.
-  bool is_bad{false};                            ///< This destination's receiver never takes it.
+  Line* line{nullptr};
+  bool is_bad{false};  ///< This destination's receiver never takes it.
   bool is_cancelled_when_dead{false};
   Duration due{0};
 
@@ -65,11 +73,12 @@ class Deliveries {
   [[nodiscard]] Stored stored_state(const Owed& one);
   void set_ready(Owed& one, std::optional<Duration> ready);
   void leave_line(Owed& one);
+  void update_first(Line& line);
 
   World& world_;
   std::map<std::pair<std::size_t, std::int64_t>, Owed> all_;  ///< The key is the destination and the id.
   /// Routes keep an aggregate's order together, and each subscription by itself.
-  std::map<std::pair<std::size_t, std::string>, std::map<std::int64_t, Owed*>> lines_;
+  std::map<std::pair<std::size_t, std::string>, Line> lines_;
 };
 
 }  // namespace waybill::simulation

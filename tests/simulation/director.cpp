@@ -156,7 +156,8 @@ class Director {
 
   void await_deaths() {
     for (auto& [key, one] : world_.deliveries.all()) {
-      if (!one.is_bad || one.requests == 0 || one.line->empty() || one.line->begin()->second != &one) continue;
+      const auto& line = one.line->events;
+      if (!one.is_bad || one.requests == 0 || line.empty() || line.begin()->second != &one) continue;
       while (!world_.deliveries.is_dead(one) && elapsed() < scenario_.length() + 8 * 24h) rest(10min);
       const bool is_in_time = world_.deliveries.is_dead(one) && elapsed() - one.first_begun >= 3 * 24h;
       world_.history.count("death awaited");

@@ -91,6 +91,10 @@ void FlowJudge::pass_time(Duration until) {
 }
 
 void FlowJudge::check_waits() {
+  // Faults make events dead or drop them unseen, and those are no backlog.
+  while (world_.scenario.has_faults() && !waiting_.empty() &&
+         !world_.deliveries.confirm_owed(*world_.deliveries.find(destination_, waiting_.begin()->second)))
+    continue;
   while (!coming_.empty() && coming_.begin()->first <= elapsed()) {
     const auto [ready, id] = *coming_.begin();
     pass_time(ready);

@@ -14,17 +14,11 @@ constexpr std::array kKnown{
                    return to.receiver.when_bad && to.receiver.capacity.kind != Capacity::Kind::unlimited;
                  },
                  305},
-    KnownFailure{"after faults of the relay, a slow or limited receiver gets less than it could take", kFlow,
-                 [](const Scenario& all, const DestinationPlan& to) {
-                   return all.has_faults() &&
-                          (to.receiver.usual >= 1s || to.receiver.capacity.kind != Capacity::Kind::unlimited);
-                 },
-                 734},
     KnownFailure{"without order, followers of a slow event fill the window", "begin charge",
                  [](const Scenario& all, const DestinationPlan&) {
                    return all.ordering == Ordering::none && all.traffic.aggregates_with_followers() > 0;
                  },
-                 17}};
+                 361}};
 
 }  // namespace
 

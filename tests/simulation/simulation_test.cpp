@@ -107,9 +107,16 @@ TEST_CASE("a subscription whose address is paused does not claim again and again
   }
 }
 
-// As above, with the rule in Queue::first_due().
+// As above, with next_claim_time(). In the second history, only the retries of one address are held.
 TEST_CASE("a subscription whose retries are held does not wake for each one that falls due", "[slow]") {
-  (void)require_right(Scenario::draw(100141), memory_store());
+  (void)require_right(Scenario::draw(GENERATE(100141U, 6308U)), memory_store());
+}
+
+// As above, with kMinRowsExamined.
+TEST_CASE("a subscription with batches of one event needs no transaction for each follower of a failed delivery") {
+  const Scenario scenario = Scenario::draw(9817);
+  REQUIRE((scenario.batch == 1 && scenario.traffic.aggregates == 1));
+  (void)require_right(scenario, memory_store());
 }
 
 // As above, with the pause in Runner::wait_for_work().
@@ -139,6 +146,28 @@ TEST_CASE("relays that start together repeat at most 5% of a backlog at a receiv
   Happened happened = require_right(scenario, memory_store()).happened;
   CHECK(happened["success"] >= 300);
   CHECK(happened["overload"] <= 15);
+}
+
+TEST_CASE("after an outage, good events do not wait behind the bad ones that have failed before them") {
+  Scenario scenario{.seed = 1, .preset = "production", .ordering = Ordering::aggregate, .batch = 1000};
+  scenario.traffic = {.length = 30s, .events = 300, .aggregates = 300, .bad = 600, .bad_come_together = true};
+  scenario.destinations = {{.name = "route-0", .slots = 16}, {.name = "subscriber-1", .is_subscription = true}};
+  for (DestinationPlan& plan : scenario.destinations) {
+    plan.receiver.when_bad = Failure{400};
+    plan.receiver.outages = {{.begins = 0s, .length = 100s, .failure = {502}}};
+  }
+  scenario.destinations.back().slots = 1;
+  (void)require_right(scenario, memory_store());
+}
+
+TEST_CASE("a write-once relay whose requests all fail leaves the events to another one, even if that is slow") {
+  Scenario scenario{.seed = 2, .preset = "production", .ordering = Ordering::aggregate, .batch = 1000, .relays = 2};
+  scenario.write_once = true;
+  scenario.traffic = {.shape = Traffic::Shape::backlog, .length = 60s, .events = 600, .aggregates = 600};
+  DestinationPlan& route = scenario.destinations.emplace_back(DestinationPlan{.name = "route-0", .slots = 16});
+  route.receiver.usual = 1s;
+  route.receiver.refused_relay = 0;
+  (void)require_right(scenario, memory_store());
 }
 
 TEST_CASE("a subscription is no longer shown as failing once its failed deliveries have expired") {
