@@ -160,6 +160,32 @@ TEST_CASE_METHOD(Windowed,
   CHECK_FALSE(slots.has_begun("follower0"));
 }
 
+TEST_CASE_METHOD(Windowed, "without order, the backlog of one aggregate arrives in sequence, and takes few claims") {
+  options.claim.ordering = Ordering::none;
+  std::size_t claims = 0;
+  options.on_claim = [&] { ++claims; };
+  append_each("e", 150, "hot");
+  run();
+  Names expected;
+  for (int number = 0; number < 150; ++number) {
+    run_for(210ms);
+    slots.answers[expected.emplace_back("e" + std::to_string(number))] = Outcome::delivered();
+    run();
+  }
+  CHECK(slots.begun == expected);
+  CHECK(claims <= 250);
+}
+
+TEST_CASE_METHOD(Windowed, "a sender that overlaps claims fills many slots from one batch of one aggregate") {
+  options.claim.ordering = Ordering::none;
+  slots.overlaps_claims = true;
+  slots.count = 12;
+  append_each("job", 200, "same");
+  run();
+  deliver();
+  CHECK(slots.under_way.size() == 12);
+}
+
 TEST_CASE_METHOD(Windowed,
                  "after a failure, the aggregate's later events are sent only if the ordering rules allow it") {
   options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);

@@ -113,8 +113,7 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
   adaptive_claim_limit_ = std::clamp(adaptive_claim_limit_, 1.0, 2 * static_cast<double>(options_.claim.limit));
-  if (adaptive_claim_limit_ < static_cast<double>(request.limit))
-    request.limit = static_cast<std::size_t>(adaptive_claim_limit_);
+  const auto waste_limit = static_cast<std::size_t>(adaptive_claim_limit_);
   request.routes.clear();
   request.probe = true;
   was_delivery_forbidden_ = stop_.is_delivery_suspended();
@@ -122,7 +121,7 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
     const Route& route = routes_[at];
     if (route.max_age) observe_store_clock(now);
     const RouteWindow::ClaimCapacity room = route.transport && !is_stopping() && !was_delivery_forbidden_
-                                                ? windows_[at].claim_capacity()
+                                                ? windows_[at].claim_capacity(waste_limit)
                                                 : RouteWindow::ClaimCapacity{};
     if (route.transport) passes[at] = windows_[at].admit(std::min(request.limit, room.events), now);
     if (passes[at].is_single()) request.limit = 1;

@@ -91,7 +91,7 @@ WindowLimits RouteWindow::update_limits(const WindowLoad& load) {
 }
 
 // Returns how many events and bytes the next claim may take, as far as the window is concerned.
-RouteWindow::ClaimCapacity RouteWindow::claim_capacity() {
+RouteWindow::ClaimCapacity RouteWindow::claim_capacity(std::size_t waste_limit) {
   WindowLoad load = window_.load();
   const WindowLimits most = update_limits(load);
   const std::size_t bytes = dependencies_.options.claim.max_bytes;
@@ -102,9 +102,13 @@ RouteWindow::ClaimCapacity RouteWindow::claim_capacity() {
   const std::size_t used = load.bytes - std::min(load.bytes_of_overdue_claims, bytes);
   const std::size_t all_bytes = dependencies_.options.overlap ? 2 * bytes : bytes;
   if (used >= all_bytes) return {};
-  return {std::min({events_wanted(load, most),
-                    most.max_held_events - std::min(most.max_held_events, load.event_count()), most.claim_size}),
-          std::min(bytes, all_bytes - used)};
+  std::size_t events = std::min(events_wanted(load, most), waste_limit);
+  // Without order, the store goes on handing out followers, so the window claims until it reaches another aggregate or
+  // is full. Small claims would not take fewer events for that, but only more commits. So the claims double.
+  if (events > 0 && dependencies_.options.claim.ordering == Ordering::none && !overlaps_claims())
+    events = std::max(events, load.waiting - load.ready);
+  const std::size_t room = most.max_held_events - std::min(most.max_held_events, load.event_count());
+  return {std::min({events, room, most.claim_size}), std::min(bytes, all_bytes - used)};
 }
 
 // Asks the gate for a permit to claim up to `most` events, and tells it what the window holds already. If endpoints
@@ -151,7 +155,7 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
                       .budget_per_delivery = delivery_budget_of(route_, left),
                       .start_deadline = last_held_events_at_ + std::min(kMaxWaitInWindow, left),
                       .pass = std::make_shared<Gate::Pass>(std::move(pass)),
-                      .ignores_other_claims = options.claim.ordering == Ordering::none && sender().overlaps_claims,
+                      .ignores_other_claims = overlaps_claims(),
                       .is_probe = route_.gate->is_down(),
                       .was_failing_at_claim = was_failing_at_claim,
                       .rejects_unreadable = options.rejects_unreadable};

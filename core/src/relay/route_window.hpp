@@ -34,8 +34,8 @@ class RouteWindow {
   /// Asks the transport for its sender. deliver() does that too, for a transport that is opened on its thread.
   void find_sender();
   [[nodiscard]] Window& window() noexcept { return window_; }
-  /// Returns what the next claim may take.
-  [[nodiscard]] ClaimCapacity claim_capacity();
+  /// Returns what the next claim may take. `waste_limit` is low after claims whose events were released unsent.
+  [[nodiscard]] ClaimCapacity claim_capacity(std::size_t waste_limit = kUnlimited);
   /// Returns how many deliveries its events may have under way at once.
   [[nodiscard]] std::size_t slots_needed(const WindowLoad& load) const noexcept {
     return std::min(load.waiting_or_under_way(), sender().slots * sender().events_per_slot);
@@ -78,6 +78,10 @@ class RouteWindow {
   };
 
   [[nodiscard]] const SenderInfo& sender() const noexcept { return *sender_; }
+  /// Returns whether events of one aggregate may be under way together if they come from different claims.
+  [[nodiscard]] bool overlaps_claims() const noexcept {
+    return dependencies_.options.claim.ordering == Ordering::none && sender().overlaps_claims;
+  }
   /// Computes the window's current limits, sets them in the window and returns them.
   [[nodiscard]] WindowLimits update_limits(const WindowLoad& load);
   /// If followers fill the window while slots are idle, returns when they should go back to the store.

@@ -132,14 +132,7 @@ bool Window::release_overdue_events() {
   for (Claim& claim : claims_) {
     if (claim.is_past_start_deadline || now < claim.settings.start_deadline) continue;
     claim.is_past_start_deadline = true;
-    // Without order, the store would hand out the followers of a slow event again at once, and they would fill the
-    // window for as long as that takes. With a due time, they stand behind the new events.
-    for (Entry& entry : claim.entries)
-      if (entry.state == State::waiting && claim.settings.ordering == Ordering::none &&
-          entry.aggregate->in_flight_count > 0 &&
-          now - entry.aggregate->first->times.started_at >= kSlowAggregateHeadThreshold)
-        entry.outcome.retry_after = Duration{0};
-    release_waiting_events(claim, now);
+    for (Entry& entry : claim.entries) give_back_late(entry, now);
     has_slow_events = has_slow_events || claim.open_event_count > 0;
   }
   return has_slow_events;
@@ -359,10 +352,14 @@ void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> 
 /// Begins the entry, gives it back or leaves it waiting, and returns which. `together` is the size of the batch in
 /// which it would begin, or 0 if it begins by itself.
 Throttle::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
-  const bool is_late = now >= entry.claim->settings.start_deadline;
+  if (now >= entry.claim->settings.start_deadline) {
+    entry.outcome.reason = "the batch's time is up";
+    give_back_late(entry, now);
+    return Throttle::Decision::give_back;
+  }
   Throttle::Decision answer = Throttle::Decision::give_back;
-  if (is_late || is_delivery_paused()) {
-    entry.outcome.reason = is_late ? "the batch's time is up" : "the relay stops, or its destination was paused";
+  if (is_delivery_paused()) {
+    entry.outcome.reason = "the relay stops, or its destination was paused";
   } else {
     const std::size_t slots = together != 0 ? limits_.max_claim_size : limits_.slots;
     answer = throttle_ != nullptr ? throttle_->try_begin(*entry.event, slots, together, now, entry.ticket)
@@ -421,6 +418,21 @@ void Window::give_back(Entry& entry, Duration now) {
   if (entry.claim->settings.ordering == Ordering::aggregate) hold_back_followers(entry, now);
   remove(entry, now);
   advance_aggregate(aggregate, now);
+}
+
+// An event that has waited too long takes its waiting followers along. Without order, those may be of later claims. If
+// they stayed, they would overtake it although nothing has failed, and would then go back claim by claim.
+void Window::give_back_late(Entry& entry, Duration now) {
+  if (entry.state != State::waiting) return;
+  // Without order, the store would hand out the followers of a slow event again at once, and they would fill the window
+  // for as long as that takes. With a due time, they stand behind the new events.
+  const bool steps_back = entry.claim->settings.ordering == Ordering::none && entry.aggregate->in_flight_count > 0 &&
+                          now - entry.aggregate->first->times.started_at >= kSlowAggregateHeadThreshold;
+  for (Entry* next = &entry; next != nullptr;) {
+    Entry& one = *std::exchange(next, next->next_in_aggregate);
+    if (steps_back && one.state == State::waiting) one.outcome.retry_after = Duration{0};
+    give_back(one, now);
+  }
 }
 
 void Window::release_waiting_events(Claim& claim, Duration now) {

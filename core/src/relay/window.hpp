@@ -92,8 +92,8 @@ class Window final : public IWindow {
   [[nodiscard]] bool is_delivering() const;
   /// Gives back the waiting events.
   void give_back();
-  /// Gives back the events that have waited past ClaimSettings::start_deadline. Returns true, once for each claim, if
-  /// other events of such a claim are still under way.
+  /// Gives back the events that have waited past ClaimSettings::start_deadline, and their followers. Returns true,
+  /// once for each claim, if other events of such a claim are still under way.
   [[nodiscard]] bool release_overdue_events();
   /// Returns when release_overdue_events() has something to do.
   [[nodiscard]] std::optional<Duration> next_overdue_release_time() const;
@@ -189,6 +189,7 @@ class Window final : public IWindow {
   void finish(Entry& entry, Outcome outcome, Duration now);
   void return_to_waiting(Entry& entry, Duration now);
   void give_back(Entry& entry, Duration now);
+  void give_back_late(Entry& entry, Duration now);
   void release_waiting_events(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
   void advance_aggregate(Aggregate& aggregate, Duration now);
