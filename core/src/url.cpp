@@ -221,11 +221,23 @@ std::string host_text(const Url& url) {
   return text;
 }
 
-std::string path_text(const Url& url) {
+std::string path_text(const Url& url, const std::string& also_escaped = {}) {
   if (const std::string& written = url.written_path(); written != url.path) return written;
   // A path of its own must not look like an authority.
-  if (!url.has_authority && url.path.substr(0, 2) == "//") return "%2F" + encode(url.path.substr(1), "?");
-  return encode(url.path, "?");
+  if (!url.has_authority && url.path.substr(0, 2) == "//")
+    return "%2F" + encode(url.path.substr(1), "?" + also_escaped);
+  return encode(url.path, "?" + also_escaped);
+}
+
+std::string path_and_query_text(const Url& url, const std::string& also_escaped) {
+  std::string text = path_text(url, also_escaped);
+  char mark = '?';
+  for (const auto& [key, value] : url.query) {
+    text += mark + encode(key, "&=" + also_escaped);
+    if (!value.empty()) text += "=" + encode(value, "&" + also_escaped);
+    mark = '&';
+  }
+  return text;
 }
 
 }  // namespace
@@ -254,14 +266,9 @@ std::string Url::to_string() const {
     if (!user.empty() || password.has_value()) text += "@";
     text += host_text(*this);
   }
-  text += path_text(*this);
-  char mark = '?';
-  for (const auto& [key, value] : query) {
-    text += mark + encode(key, "&=");
-    if (!value.empty()) text += "=" + encode(value, "&");
-    mark = '&';
-  }
-  return text;
+  // A bare @ or colon can make the text look like another driver's address, such as Go's `app:@/shop`.
+  const std::string plain = text + path_and_query_text(*this, "");
+  return in_standard_form(plain).text == plain ? plain : text + path_and_query_text(*this, "@:");
 }
 
 std::optional<std::string> percent_decode(std::string_view text) {

@@ -103,6 +103,12 @@ TEST_CASE("a URL that is not clearly a driver's, or can't be translated, is left
     CHECK(Url::parse(text).to_string() == text);
 }
 
+TEST_CASE("a URL is not written so that it would be read as a driver's address") {
+  for (const std::string text : {"app:%40/shop", "app:p?a=%40tcp(db)/shop", "mysql://a:p@db/shop?x=%40tcp(b)/c",
+                                 "jdbc:mysql%3A//db/shop", "jdbc:tc%3Amysql"})
+    CHECK(Url::parse(text).to_string() == text);
+}
+
 TEST_CASE("a KEY=VALUE connection string is refused, and the error does not reveal its password") {
   for (const std::string text :
        {"host=db user=app password=Qa dbname=shop", "host = ::1 password = 'a Q\\' Z'", "password=a:Q@Z host=db",
