@@ -165,6 +165,11 @@ class Shop:
         for way in self.ways:
             way.relays.await_count(count or self.writer.allowed)
 
+    def await_recorded_history(self):
+        """A position record trails the deliveries by up to a second. Until then, it still asks for the table's rows."""
+        eventually(lambda: not self.sql("SELECT 1 FROM waybill_log_position WHERE position LIKE '%\nexisting\n%'"),
+                   "the records to show the end of the first read")
+
     def start_relays(self):
         for way in self.ways:
             way.start()

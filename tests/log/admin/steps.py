@@ -253,6 +253,7 @@ def move_beginning_of_slots(shop):
 def restore_from_disk(shop):
     """Before the relays are back, the log grows past their position again."""
     data, copy = shop.primary.folder / "data", shop.folder / "copy"
+    shop.await_recorded_history()
     if shop.kind == "postgres":
         move_beginning_of_slots(shop)  # They then begin after the events that were last recorded as delivered.
     shop.primary.stop()
