@@ -1,6 +1,7 @@
 // A CloudEvent as JSON, from whatever program sent it.
 
 #include "stored.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 
 namespace waybill::fuzz {
@@ -19,7 +20,7 @@ void check(std::string_view input) {
   const auto attributes = cloudevent_attributes(*kept);
   for (const auto& [name, value] : attributes)
     must(!name.empty() && utf8_length(value).has_value(), "attributes are valid text");
-  const NewEvent binary = parse_cloudevent(attributes, kept->event_payload);
+  const NewEvent binary = parse_cloudevent(attributes, body_of(kept->event_payload));
   must(content_difference(binary, *event).empty(), "binary mode says the same");
   const std::string batch = "[" + line + "," + line + "]";
   must(split_array(batch, 2) == std::vector<std::string_view>{line, line},
