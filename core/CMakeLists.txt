@@ -11,7 +11,7 @@ waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope
   quick_json)
 waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher
   flow_control flow_limits gate lease outage_note outage_watch outcome_settler partition_lease rate_limit relay
-  route_window throttle type_filter window window_batches window_invariants)
+  route_window throttle type_filter window window_invariants)
 waybill_sources_in(waybill_core src/compat breaker endpoint_breakers gate_views)
 waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
   runner_registration
