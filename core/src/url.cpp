@@ -266,9 +266,10 @@ std::string Url::to_string() const {
     if (!user.empty() || password.has_value()) text += "@";
     text += host_text(*this);
   }
-  // A bare @ or colon can make the text look like another driver's address, such as Go's `app:@/shop`.
+  // The text may look like another driver's address, such as Go's `app:@/shop` or `mysql://app@tcp(db)/shop`. More is
+  // escaped then. But an @ after a host stays, because messages hide an unescaped password only by that @.
   const std::string plain = text + path_and_query_text(*this, "");
-  return in_standard_form(plain).text == plain ? plain : text + path_and_query_text(*this, "@:");
+  return in_standard_form(plain).text == plain ? plain : text + path_and_query_text(*this, has_authority ? "(" : "@:");
 }
 
 std::optional<std::string> percent_decode(std::string_view text) {

@@ -104,9 +104,17 @@ TEST_CASE("a URL that is not clearly a driver's, or can't be translated, is left
 }
 
 TEST_CASE("a URL is not written so that it would be read as a driver's address") {
-  for (const std::string text : {"app:%40/shop", "app:p?a=%40tcp(db)/shop", "mysql://a:p@db/shop?x=%40tcp(b)/c",
+  for (const std::string text : {"app:%40/shop", "app:p?a=%40tcp(db)/shop", "mysql://a:p@db/shop?x=@tcp%28b)/c",
                                  "jdbc:mysql%3A//db/shop", "jdbc:tc%3Amysql"})
     CHECK(Url::parse(text).to_string() == text);
+}
+
+TEST_CASE("an unescaped password stays hidden in a URL that resembles a Go DSN") {
+  for (const char* text : {"mysql2://app:1/Q@tcp(db)/shop", "jdbc:mysql://app:1/Q?k=Q@tcp(db)/shop"}) {
+    const Url url = Url::parse(text);
+    CHECK_THAT(url.redacted(), !Catch::Contains("Q"));
+    CHECK(Url::parse(url.to_string()) == url);
+  }
 }
 
 TEST_CASE("a KEY=VALUE connection string is refused, and the error does not reveal its password") {
