@@ -104,9 +104,10 @@ RouteWindow::ClaimCapacity RouteWindow::claim_capacity(std::size_t waste_limit) 
   if (used >= all_bytes) return {};
   std::size_t events = std::min(events_wanted(load, most), waste_limit);
   // Without order, the store goes on handing out followers, so the window claims until it reaches another aggregate or
-  // is full. Small claims would not take fewer events for that, but only more commits. So the claims double.
+  // is full. Small claims would get there with the same events, and only cost more commits. So a claim takes at least
+  // as many events as there are followers, which doubles their number each time.
   if (events > 0 && dependencies_.options.claim.ordering == Ordering::none && !overlaps_claims())
-    events = std::max(events, load.waiting - load.ready);
+    events = std::max(events, load.followers());
   const std::size_t room = most.max_held_events - std::min(most.max_held_events, load.event_count());
   return {std::min({events, room, most.claim_size}), std::min(bytes, all_bytes - used)};
 }

@@ -47,6 +47,8 @@ struct WindowLoad {
   bool must_record_now{false};
 
   [[nodiscard]] std::size_t waiting_or_under_way() const noexcept { return waiting + under_way; }
+  /// Returns how many events wait behind others of their aggregates.
+  [[nodiscard]] std::size_t followers() const noexcept { return waiting - ready; }
   [[nodiscard]] std::size_t event_count() const noexcept { return waiting_or_under_way() + ready_to_record; }
 };
 
@@ -65,7 +67,7 @@ struct WindowLoad {
 /// Returns whether slots are idle because the window is full of "followers", the events that wait behind others of
 /// their aggregates. That is so if they take over three quarters of the window, or if there are any and it is full.
 [[nodiscard]] inline bool is_filled_by_followers(const WindowLoad& load, const WindowLimits& limits) noexcept {
-  const std::size_t followers = load.waiting - load.ready;
+  const std::size_t followers = load.followers();
   return load.under_way + load.ready < limits.slots &&
          (4 * followers > 3 * limits.max_held_events ||
           (followers > 0 && load.waiting_or_under_way() >= limits.max_held_events));
