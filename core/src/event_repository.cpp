@@ -16,7 +16,7 @@ ExchangeResult IDeliveryStore::exchange(std::span<const Settlement> settlements,
   return result;
 }
 
-void IEventQueries::scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) {
+void IEventQueries::scan(const EventFilter& filter, Page page, const SummaryVisitor& visit) {
   scan_by_pages(page, visit, [&](const Page& part) { return query(filter, part); });
 }
 

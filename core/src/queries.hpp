@@ -29,7 +29,7 @@ namespace waybill {
 
 /// Works like IEventQueries::scan(), with `query(page)` for the events of each page.
 template <class Query>
-void scan_by_pages(Page page, const GlanceVisitor& visit, Query query) {
+void scan_by_pages(Page page, const SummaryVisitor& visit, Query query) {
   constexpr std::size_t kAtOnce = 500;
   page.payloads = false;
   for (std::size_t left = page.limit; left > 0; left -= page.limit) {

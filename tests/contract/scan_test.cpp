@@ -23,7 +23,7 @@ class Scanning : public Contract {
   void check_scan(const EventFilter& filter, const Page& page) {
     const std::vector<Event> listed = store->query(filter, page);
     std::size_t seen = 0;
-    const auto compare = [&](const Glance& event) {
+    const auto compare = [&](const EventSummary& event) {
       REQUIRE((event == glance_at(listed.at(seen++))));
       return true;
     };
@@ -44,7 +44,7 @@ TEST_CASE_METHOD(Scanning,
       check_scan(filter, {3, newest, get("done1").id, false});
     }
   int shown = 0;
-  store->scan({}, {}, [&](const Glance& /*event*/) { return ++shown < 2; });
+  store->scan({}, {}, [&](const EventSummary& /*event*/) { return ++shown < 2; });
   CHECK(shown == 2);
 
   CHECK(numbers_of(store->query(chosen, {})) == Numbers{"failed1", "done1", "dead2"});

@@ -23,12 +23,10 @@ class Explaining : public ServiceFixture {
   void record_route() {
     save_routes(*plain, {route}, {.others = [] { return std::vector<std::uint64_t>{}; }});
   }
-  std::vector<Explanation> reasons(const std::string& number) {
-    return explain_event(*store, plain->find(number).value());
-  }
-  static std::string kinds_of(const std::vector<Explanation>& all) {
+  std::vector<Problem> reasons(const std::string& number) { return explain_event(*store, plain->find(number).value()); }
+  static std::string kinds_of(const std::vector<Problem>& all) {
     std::string kinds;
-    for (const Explanation& one : all) kinds.append(kinds.empty() ? "" : " ").append(to_string(one.kind));
+    for (const Problem& one : all) kinds.append(kinds.empty() ? "" : " ").append(to_string(one.kind));
     return kinds;
   }
   std::string kinds(const std::string& number) { return kinds_of(reasons(number)); }

@@ -44,12 +44,10 @@ class HeldUp : public WatchedStore {
   }
   void set_time(Duration since_start) { clock->advance(kNow + since_start - clock->now()); }
 
-  std::vector<Explanation> reasons(const std::string& number) {
-    return explain_event(*plain, plain->find(number).value());
-  }
+  std::vector<Problem> reasons(const std::string& number) { return explain_event(*plain, plain->find(number).value()); }
   std::string kinds(const std::string& number) {
     std::string all;
-    for (const Explanation& one : reasons(number)) all.append(all.empty() ? "" : " ").append(to_string(one.kind));
+    for (const Problem& one : reasons(number)) all.append(all.empty() ? "" : " ").append(to_string(one.kind));
     return all;
   }
   StoreHealth health() { return read_health(*plain, count_store(*plain), routes); }
@@ -421,7 +419,7 @@ TEST_CASE_METHOD(HeldUp, "a rate limit is given as the reason for a backlog that
   append_numbered({"e1", "e2"});
   CHECK(health().waits.empty());
   append_numbered({"e3"});
-  const Explanation rate = health().waits.at(0);
+  const Problem rate = health().waits.at(0);
   CHECK(rate.detail == "order.*=billing takes at most 2/s, so its backlog needs 2s or more");
   CHECK(rate.events == 3);
   CHECK(rate.reason == "2/s");

@@ -16,9 +16,9 @@ class Searching : public WatchedStore {
     return numbers_of(find_events(*store, make_search(*store, conditions)).events);
   }
   /// Returns a visitor that counts in `visited`, and ends the scan at the event `last`.
-  GlanceVisitor visit_until(const std::string& last) {
+  SummaryVisitor visit_until(const std::string& last) {
     visited = 0;
-    return [this, last](const Glance& event) {
+    return [this, last](const EventSummary& event) {
       ++visited;
       return event.event_no != last;
     };

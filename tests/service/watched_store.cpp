@@ -17,7 +17,7 @@ class WatchedConnection final : public ForwardingRepository {
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
     return after("query").query(filter, page);
   }
-  void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
+  void scan(const EventFilter& filter, Page page, const SummaryVisitor& visit) override {
     after("scan").scan(filter, page, visit);
   }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {

@@ -115,7 +115,7 @@ class SqlRepository final : public IEventRepository,
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
     return store_.read("list", [&] { return with_corrected_time_units(list_events(store_, filter, page)); });
   }
-  void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
+  void scan(const EventFilter& filter, Page page, const SummaryVisitor& visit) override {
     store_.read("search", [&] { scan_events(store_, filter, page, visit); });
   }
   Stats stats(const StatsRequest& request) override {

@@ -104,7 +104,7 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
 
 // Visits the matching events without their payloads, and advances `rest` past each one. The client library buffers a
 // whole result, so the events are read in pages. The first pages are small, because most searches end early.
-void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const SummaryVisitor& visit) {
   constexpr std::size_t kFirstPart = 128;
   constexpr std::size_t kLargestPart = 8192;
   const std::string columns = backends::glance_columns(view_for_filter(store, filter).texts());

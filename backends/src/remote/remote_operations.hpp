@@ -35,7 +35,7 @@ void detect_server_clock_change(Store& store, const ClaimResult& result);
 [[nodiscard]] bool counts_by_indexes(Store& store);
 [[nodiscard]] Backlog count_backlog(Store& store);
 [[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
-void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const SummaryVisitor& visit);
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
 
 std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,

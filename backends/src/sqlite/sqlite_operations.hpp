@@ -34,7 +34,7 @@ namespace waybill::sqlite {
 [[nodiscard]] bool counts_by_indexes(Store& store);
 [[nodiscard]] Backlog count_backlog(Store& store);
 [[nodiscard]] std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& request);
-void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit);
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const SummaryVisitor& visit);
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);
 /// Returns the findings for `doctor` that concern biz_outbox_event alone.

@@ -261,7 +261,7 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
 }
 
 // The sources are merged as they are read: page by page, the events that wait for a time would be sorted for each page.
-void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
+void scan_events(Store& store, const EventFilter& filter, Page& rest, const SummaryVisitor& visit) {
   rest.payloads = false;
   if (is_empty(rest)) return;
   if (filter.ids) {
@@ -278,7 +278,7 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Glan
   };
   while (!open.empty() && rest.limit > 0) {
     const auto first = std::min_element(open.begin(), open.end(), comes_first);
-    const Glance glance = backends::read_glance(**first);
+    const EventSummary glance = backends::read_glance(**first);
     rest.after_id = glance.id;
     rest.limit = visit(glance) ? rest.limit - 1 : 0;
     if (rest.limit > 0 && !(*first)->next()) open.erase(first);

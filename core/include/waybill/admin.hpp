@@ -23,7 +23,7 @@ struct Search {
   EventFilter filter{};  ///< The store evaluates it, with its indexes.
   /// Further predicates, which the library applies to the rows that pass `filter`. Patterns are matched here and not in
   /// SQL, so that they mean the same on every store.
-  std::vector<std::function<bool(const Glance&)>> tests{};
+  std::vector<std::function<bool(const EventSummary&)>> tests{};
   /// If set, the search is among this subscription's events, each with the state of that delivery as its own.
   std::string subscription{};
   bool routes_only{false};  ///< If true, the deliveries of subscriptions are left out, even by group_failures().
@@ -32,7 +32,7 @@ struct Search {
   bool with_deliveries{false};
 
   /// Returns whether all `tests` accept the event.
-  [[nodiscard]] bool passes(const Glance& event) const;
+  [[nodiscard]] bool passes(const EventSummary& event) const;
   /// Takes statuses with commas between them, or one of `dead`, `due`, `expired` and `waiting`.
   void set_statuses(std::string_view text);
   /// Leaves out the events of other statuses.
@@ -92,12 +92,12 @@ struct FoundEvents {
 /// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
 [[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
 /// Works like IEventQueries::scan(), also for a subscription. It leaves Search::passes() to the visitor.
-void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit);
+void scan_search(IEventRepository& store, const Search& search, Page page, const SummaryVisitor& visit);
 
 /// Returns the event's failure reason with a `*` for each id, number, time and mail address, so that it matches the
 /// reason as a glob. Status and error codes stay: `HTTP 422: order 4711 is unknown` gives `HTTP 422: order * is
 /// unknown`.
-[[nodiscard]] std::string cause_of(const Glance& event);
+[[nodiscard]] std::string cause_of(const EventSummary& event);
 
 struct GroupBy {
   bool reason{false};  ///< Reasons are compared by cause_of().

@@ -10,7 +10,7 @@
 namespace waybill {
 
 /// Counts dead letters with no delivery in between, for one route and for each of its endpoints. Thread-compatible.
-class DeathRuns {
+class ConsecutiveDeadLetters {
  public:
   void delivered(const Event& event);
   /// Counts a dead letter. Returns a warning for the 5th, 50th, 500th and so on in a row, and otherwise an empty
@@ -22,6 +22,5 @@ class DeathRuns {
   EndpointFields fields_;
   std::map<Endpoint, std::size_t> dead_streak_by_endpoint_;
 };
-using ConsecutiveDeadLetters = DeathRuns;  ///< New code should use this name.
 
 }  // namespace waybill

@@ -174,7 +174,7 @@ class IEventQueries {
   [[nodiscard]] virtual std::optional<Event> find(std::string_view event_no) = 0;
   [[nodiscard]] virtual std::vector<Event> query(const EventFilter& filter, const Page& page) = 0;
   /// Shows the events of query() to `visit`, in the same order, in memory that does not grow with the page's limit.
-  virtual void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit);
+  virtual void scan(const EventFilter& filter, Page page, const SummaryVisitor& visit);
   [[nodiscard]] virtual Stats stats(const StatsRequest& request) = 0;
   /// What rollup() has kept, by day, type and status; counts above 0 only. As old as the last rollup.
   [[nodiscard]] virtual std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) = 0;

@@ -2,7 +2,6 @@
 // Shortens over-long texts so that they fit a column and stay distinct. This header is internal, not meant for users.
 
 #include <string>
-#include <utility>
 
 #include "waybill/detail/cxx20.hpp"
 
@@ -10,7 +9,5 @@ namespace waybill {
 
 /// Fits text into a column of 64 characters. A longer text is cut, and ends in `~` and a hash of the whole.
 [[nodiscard]] std::string fitted(std::string text);
-/// Does the same as fitted(), and is the name to use in new code.
-[[nodiscard]] inline std::string truncate_with_hash(std::string text) { return fitted(std::move(text)); }
 
 }  // namespace waybill

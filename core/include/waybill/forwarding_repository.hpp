@@ -34,7 +34,7 @@ class ForwardingRepository : public IEventRepository {
   void wake() noexcept override { inner_->wake(); }
   std::optional<Event> find(std::string_view event_no) override { return inner_->find(event_no); }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override { return inner_->query(filter, page); }
-  void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
+  void scan(const EventFilter& filter, Page page, const SummaryVisitor& visit) override {
     inner_->scan(filter, page, visit);
   }
   Stats stats(const StatsRequest& request) override { return inner_->stats(request); }

@@ -11,7 +11,7 @@
 namespace waybill {
 
 /// Summarizes an event for searches through very many. Its texts are borrowed, and empty where the row has NULL.
-struct Glance {
+struct EventSummary {
   std::int64_t id{0};
   std::string_view event_no{};
   std::string_view aggregate_type{};
@@ -24,15 +24,14 @@ struct Glance {
   bool dead{false};
   Timestamp time{};  ///< The time of the last attempt, or of creation if there was none.
 
-  bool operator==(const Glance&) const = default;
+  bool operator==(const EventSummary&) const = default;
 };
-using EventSummary = Glance;  ///< New code should use this name.
 
 /// Returns false to end the search. The summary is valid only during the call, which must not use the store.
-using GlanceVisitor = std::function<bool(const Glance&)>;
+using SummaryVisitor = std::function<bool(const EventSummary&)>;
 
 /// Returns a summary that borrows the event's texts.
-[[nodiscard]] inline Glance glance_at(const Event& event) {
+[[nodiscard]] inline EventSummary glance_at(const Event& event) {
   const auto or_empty = [](const auto& text) { return text ? std::string_view{*text} : std::string_view{}; };
   return {event.id,
           event.event_no,

@@ -125,7 +125,6 @@ struct Problem {
   std::string advice{};    ///< The advice is that of a finding or a conflict. cure_for() has one for every kind.
   bool is_sampled{false};  ///< Only the front of the backlog was looked at, so there may be more than `events`.
 };
-using Explanation = Problem;  ///< New code should use this name where the reason need not be a fault.
 [[nodiscard]] constexpr bool is_fault(Problem::Kind kind) noexcept { return kind < Problem::Kind::not_due; }
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(Problem::Kind kind) noexcept;
@@ -136,9 +135,9 @@ struct StoreHealth {
   std::vector<DestinationHealth> subscriptions{};  ///< They are in the order of StoreCounts::subscriptions.
   /// The number of events that match no route. It is not set without routes.
   std::optional<std::uint64_t> unroutable{};
-  std::size_t relays{0};             ///< The number of relays that are listed as running.
-  std::vector<Problem> problems{};   ///< The list is empty if nothing is stuck.
-  std::vector<Explanation> waits{};  ///< Destinations wait for these reasons too, which are no faults.
+  std::size_t relays{0};            ///< The number of relays that are listed as running.
+  std::vector<Problem> problems{};  ///< The list is empty if nothing is stuck.
+  std::vector<Problem> waits{};     ///< Destinations wait for these reasons too, which are no faults.
   std::vector<SourceState> sources{};
   StoreRules rules{};
 };
@@ -156,13 +155,12 @@ struct StoreHealth {
 [[nodiscard]] Problem problem_of(const SourceState& source, Timestamp now);
 
 /// Returns why events wait for one of the health's destinations, the faults first.
-[[nodiscard]] std::vector<Explanation> explain_destination(const StoreHealth& health,
-                                                           const DestinationHealth& destination);
+[[nodiscard]] std::vector<Problem> explain_destination(const StoreHealth& health, const DestinationHealth& destination);
 /// Returns why the event has not arrived: for its route, and then for each subscription, which is then the
 /// explanation's destination. Only an event that has nothing more to come has no explanation. The cost does not grow
 /// with the store. `findings` saves asking for writer_findings(). Throws StorageError.
-[[nodiscard]] std::vector<Explanation> explain_event(IEventRepository& store, const Event& event,
-                                                     const std::vector<Finding>* findings = nullptr);
+[[nodiscard]] std::vector<Problem> explain_event(IEventRepository& store, const Event& event,
+                                                 const std::vector<Finding>* findings = nullptr);
 
 /// Returns the problems of the kind `lost` from the last `period`, the latest first. read_health() includes a day's.
 [[nodiscard]] std::vector<Problem> recent_losses(IEventRepository& store, const StoreCounts& counts, Duration period);

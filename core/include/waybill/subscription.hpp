@@ -28,7 +28,7 @@ struct MemberMatch {
 };
 
 /// Selects events. One glob of each list that is not empty must match, and all `members`. By default all events match.
-struct Interest {
+struct SubscriptionFilter {
   std::vector<std::string> channels{};
   std::vector<std::string> topics{};  ///< An event without a topic is matched as "".
   std::vector<std::string> event_types{};
@@ -38,9 +38,8 @@ struct Interest {
   /// Works like wants() but ignores `members`, so it needs neither payload nor headers.
   [[nodiscard]] bool wants_kind(const EventContent& event) const noexcept;
   [[nodiscard]] bool wants(const EventContent& event) const;
-  bool operator==(const Interest&) const = default;
+  bool operator==(const SubscriptionFilter&) const = default;
 };
-using SubscriptionFilter = Interest;  ///< New code should use this name.
 
 /// Defines a subscription. Settings left unset are the relay's own, except that a webhook is retried for days.
 struct Subscription {
@@ -52,7 +51,7 @@ struct Subscription {
   };
 
   std::string name{};  ///< A name has 1 to 64 letters, digits, `.`, `_` and `-`, and starts with a letter or a digit.
-  Interest wants{};
+  SubscriptionFilter wants{};
   std::string to{};       ///< The destination is the URL of a transport.
   std::string retry{};    ///< RetryPolicy::parse() gives its syntax.
   std::string breaker{};  ///< BreakerOptions::parse() gives its syntax.

@@ -34,14 +34,14 @@ class EventExplainer {
   EventExplainer(StoreInspector& inspector, const Event& event, std::optional<DestinationHealth> destination)
       : inspector_(inspector), event_(event), destination_(std::move(destination)) {}
 
-  void add(std::optional<Explanation> one) {
+  void add(std::optional<Problem> one) {
     if (!one) return;
     if (one->name.empty() && destination_) one->name = destination_->name;
     one->destination = destination_;
     explanations_.push_back(*std::move(one));
   }
   void add(Problem::Kind kind, std::string detail, std::optional<Timestamp> until = {}) {
-    add(Explanation{.kind = kind, .detail = std::move(detail), .until = until, .event_no = event_.event_no});
+    add(Problem{.kind = kind, .detail = std::move(detail), .until = until, .event_no = event_.event_no});
   }
 
   /// Adds what the event's own state explains. Returns true if the event is dead, so that no further explanation is
@@ -87,8 +87,8 @@ class EventExplainer {
   }
 
   /// Appends all explanations. If nothing holds the event up, it first adds that the event just waits for its turn.
-  void finish(std::vector<Explanation>& explanations) {
-    const auto holds = [](const Explanation& one) { return one.kind != Problem::Kind::partition; };
+  void finish(std::vector<Problem>& explanations) {
+    const auto holds = [](const Problem& one) { return one.kind != Problem::Kind::partition; };
     if (std::none_of(explanations_.begin(), explanations_.end(), holds)) {
       add(Problem::Kind::queued,
           (event_.retry_count > 0 ? failures_text(event_) + ", " : "") + "due now" +
@@ -110,10 +110,10 @@ class EventExplainer {
   StoreInspector& inspector_;
   const Event& event_;
   std::optional<DestinationHealth> destination_;
-  std::vector<Explanation> explanations_;
+  std::vector<Problem> explanations_;
 };
 
-void explain_for_route(StoreInspector& inspector, const Event& event, std::vector<Explanation>& explanations) {
+void explain_for_route(StoreInspector& inspector, const Event& event, std::vector<Problem>& explanations) {
   const RouteState* route = inspector.route_of(event);
   std::optional<DestinationHealth> destination;
   if (route != nullptr) destination = destination_health_of(*route, 0);
@@ -138,7 +138,7 @@ void explain_for_route(StoreInspector& inspector, const Event& event, std::vecto
 /// EventExplainer can treat it like an event on a route.
 void explain_for_subscription(StoreInspector& inspector, Event event, const Delivery& delivery,
                               subscribed::SubscriptionHealth condition, bool has_relay,
-                              std::vector<Explanation>& explanations) {
+                              std::vector<Problem>& explanations) {
   subscribed::overlay_delivery_state(event, delivery, condition.stats.subscription);
   if (is_final(event.publish_status)) return;
   // The row's own update_time says nothing about this delivery's wait.
@@ -148,7 +148,7 @@ void explain_for_subscription(StoreInspector& inspector, Event event, const Deli
   if (condition.blocker)
     explainer.add(inspector.explain_ordering_wait(*condition.blocker));
   else if (delivery.state == Delivery::State::behind)
-    explainer.add(Explanation{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
+    explainer.add(Problem{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
   explainer.explain_outage();
   if (const subscribed::BatchLease& lease = condition.lease;
       lease.covers_whole_subscription ||
@@ -164,9 +164,8 @@ void explain_for_subscription(StoreInspector& inspector, Event event, const Deli
 
 namespace waybill {
 
-std::vector<Explanation> explain_event(IEventRepository& store, const Event& event,
-                                       const std::vector<Finding>* findings) {
-  std::vector<Explanation> explanations;
+std::vector<Problem> explain_event(IEventRepository& store, const Event& event, const std::vector<Finding>* findings) {
+  std::vector<Problem> explanations;
   if (event.deleted || event.archived) return explanations;
   admin::StoreInspector inspector(store, {});
   if (!is_final(event.publish_status) && !recorded_delivery(store, event)) {

@@ -295,8 +295,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
     for (const DestinationHealth& one : *list) {
       if (std::optional<Problem> outage = admin::outage_problem_of(one, now))
         health.problems.push_back(*std::move(outage));
-      if (std::optional<Explanation> rate = admin::explain_rate_limit(one, false))
-        health.waits.push_back(*std::move(rate));
+      if (std::optional<Problem> rate = admin::explain_rate_limit(one, false)) health.waits.push_back(*std::move(rate));
     }
   if (!health.routes.empty()) {
     inspector.add_blockage_problems(health.routes, health.problems);
@@ -322,10 +321,10 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   return health;
 }
 
-std::vector<Explanation> explain_destination(const StoreHealth& health, const DestinationHealth& destination) {
-  std::vector<Explanation> explanations;
+std::vector<Problem> explain_destination(const StoreHealth& health, const DestinationHealth& destination) {
+  std::vector<Problem> explanations;
   for (const auto* list : {&health.problems, &health.waits})
-    for (const Explanation& one : *list) {
+    for (const Problem& one : *list) {
       const bool is_unserved = one.kind == Problem::Kind::no_relay && destination.status == DestinationStatus::no_relay;
       if (concerns_destination(one, destination) || is_unserved || one.kind == Problem::Kind::table)
         explanations.push_back(one);

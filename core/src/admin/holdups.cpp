@@ -143,8 +143,8 @@ bool StoreInspector::is_lease_abandoned(const ListedRelay* holder, const Lease& 
                            : std::any_of(relays_.begin(), relays_.end(), is_newer);
 }
 
-Explanation StoreInspector::explain_lease(const Event& event) const {
-  Explanation lease{.kind = Kind::in_progress, .since = event.last_publish_time, .until = event.lock_until};
+Problem StoreInspector::explain_lease(const Event& event) const {
+  Problem lease{.kind = Kind::in_progress, .since = event.last_publish_time, .until = event.lock_until};
   const std::string& owner = lease.holder = event.locked_by.value_or("?");
   const std::string until = event.lock_until ? format_time(*event.lock_until) : "an unknown time";
   lease.detail = owner + " is delivering it and holds it until " + until;
@@ -183,7 +183,7 @@ const std::vector<PartitionLease::Holder>& StoreInspector::partition_holders(con
   return known->second;
 }
 
-std::optional<Explanation> StoreInspector::explain_partition(const Event& event, const RouteState& route) {
+std::optional<Problem> StoreInspector::explain_partition(const Event& event, const RouteState& route) {
   for (const PartitionLease::Holder& one : partition_holders(route)) {
     if (!one.lease.holds_at(now_) || !one.partitions.has(event.aggregate_id)) continue;
     // Each start of a relay has another name for its partitions, even in the same process.
@@ -193,7 +193,7 @@ std::optional<Explanation> StoreInspector::explain_partition(const Event& event,
     // A write-once relay lets its lease run out while it has nothing to take, so an old lease says nothing about it.
     const bool is_gone =
         holder != nullptr && holder->write_once ? !holder->running : is_lease_abandoned(holder, one.lease);
-    Explanation held{.kind = is_gone ? Kind::stale_lease : Kind::partition, .until = one.lease.until};
+    Problem held{.kind = is_gone ? Kind::stale_lease : Kind::partition, .until = one.lease.until};
     held.holder = holder == nullptr ? one.owner : holder->owner;
     held.detail = event_sentence("is in a partition that is leased until ") + format_time(one.lease.until) + " to " +
                   held.holder + (is_gone ? ", which seems to be gone" : "");
@@ -233,8 +233,8 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
   return std::move(blocker != events.end() ? *blocker : events.front());
 }
 
-Explanation StoreInspector::explain_ordering_wait(const Event& predecessor) const {
-  Explanation order{.kind = is_blocker(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
+Problem StoreInspector::explain_ordering_wait(const Event& predecessor) const {
+  Problem order{.kind = is_blocker(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
   order.detail = event_sentence("waits behind ") + shown_number(predecessor.event_no) + " of its aggregate";
   if (order.kind == Kind::behind) return order;
   if (predecessor.publish_status == Status::failed) order.reason = predecessor.fail_reason.value_or("");
@@ -315,7 +315,7 @@ void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> de
   const std::vector<Event> dead = read_blocking_dead_events(may_lack_dead);
   for (const Event& one : dead) aggregates.try_emplace({one.aggregate_type, one.aggregate_id}, Aggregate{&one});
   std::vector<Problem> found;
-  const auto count = [&](const Event& event, std::optional<Explanation> holdup) {
+  const auto count = [&](const Event& event, std::optional<Problem> holdup) {
     if (!holdup || !is_fault(holdup->kind)) return;
     count_towards_problem(*std::move(holdup), destinations[static_cast<std::size_t>(route_of(event) - routes_.data())],
                           found);
@@ -429,11 +429,11 @@ std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp
   return problem;
 }
 
-std::optional<Explanation> explain_rate_limit(const DestinationHealth& one, bool is_for_event) try {
+std::optional<Problem> explain_rate_limit(const DestinationHealth& one, bool is_for_event) try {
   if (one.rate.empty()) return std::nullopt;
   const double seconds = static_cast<double>(one.backlog) / RateLimit::parse(one.rate).per_second();
   if (!is_for_event && seconds <= 1) return std::nullopt;
-  Explanation rate{Kind::rate, one.name, one};
+  Problem rate{Kind::rate, one.name, one};
   (one.is_subscription ? rate.deliveries : rate.events) = one.backlog;
   rate.reason = one.rate;
   rate.detail = destination_title(one) + " takes at most " + one.rate;

@@ -46,15 +46,15 @@ class StoreInspector {
   [[nodiscard]] bool does_unlisted_relay_serve(const SubscriptionStats& one) const;
 
   /// Explains an event in progress, as `in_progress` or `stale_lease`.
-  [[nodiscard]] Explanation explain_lease(const Event& event) const;
+  [[nodiscard]] Problem explain_lease(const Event& event) const;
   /// Explains in whose partition an event is, as `partition` or `stale_lease`, if its route has partitions.
-  [[nodiscard]] std::optional<Explanation> explain_partition(const Event& event, const RouteState& route);
+  [[nodiscard]] std::optional<Problem> explain_partition(const Event& event, const RouteState& route);
   /// Returns `stale_lease` if a relay that is gone holds deliveries of the subscription.
   [[nodiscard]] std::optional<Problem> stale_lease_problem_of(const subscribed::SubscriptionHealth& subscription) const;
   /// Returns the earlier event of its aggregate that has to go first, if the route keeps order.
   [[nodiscard]] std::optional<Event> predecessor_of(const Event& event, const RouteState& route);
   /// Explains a wait for that event, as `blocked` or `behind`.
-  [[nodiscard]] Explanation explain_ordering_wait(const Event& predecessor) const;
+  [[nodiscard]] Problem explain_ordering_wait(const Event& predecessor) const;
 
   /// Adds the problems `blocked` and `stale_lease` that the sample shows, summed up for each route. `destinations` must
   /// match routes() in order.
@@ -93,7 +93,7 @@ class StoreInspector {
 [[nodiscard]] std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp now);
 /// Returns the explanation `rate` if the destination has a rate limit. Unless `is_for_event` is set, it does so only if
 /// the backlog needs more than a second at that rate.
-[[nodiscard]] std::optional<Explanation> explain_rate_limit(const DestinationHealth& one, bool is_for_event);
+[[nodiscard]] std::optional<Problem> explain_rate_limit(const DestinationHealth& one, bool is_for_event);
 [[nodiscard]] Problem unroutable_problem(std::uint64_t events, const std::vector<ChannelBacklog>& backlog,
                                          const RouteFilter& routes, bool is_sampled);
 [[nodiscard]] Problem table_problem(const Finding& finding);

@@ -293,7 +293,7 @@ std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const 
   return access.store().query(search.filter, page);
 }
 
-void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const GlanceVisitor& visit) {
+void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const SummaryVisitor& visit) {
   if (search.subscription.empty()) return access.store().scan(search.filter, page, visit);
   scan_by_pages(page, visit, [&](const Page& part) { return query_by_search_filter(access, search, part); });
 }
@@ -386,7 +386,7 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
   tests.emplace_back([](const EventSummary& event) { return event.fail_reason == kOlderThanMaxAge; });
 }
 
-void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {
+void scan_search(IEventRepository& store, const Search& search, Page page, const SummaryVisitor& visit) {
   admin::SubscriptionDeliveries access(store);
   admin::scan_search(access, search, page, visit);
 }

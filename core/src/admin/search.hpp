@@ -28,7 +28,7 @@ namespace admin {
 [[nodiscard]] std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const Search& search,
                                                         const Page& page);
 /// Works like waybill::scan_search().
-void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const GlanceVisitor& visit);
+void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const SummaryVisitor& visit);
 /// Adds the ids of a page to `ids`, and returns what find_events() returns as `next`.
 std::optional<std::int64_t> find_matching_ids(SubscriptionDeliveries& access, const Search& search, const Page& page,
                                               std::vector<std::int64_t>& ids);

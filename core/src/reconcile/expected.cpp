@@ -131,7 +131,7 @@ class ExpectedEventReader {
                             std::min(event.create_time, sent),
                             paths_.path_of(event),
                             event.topic.value_or("")};
-    sorted_by_event_number_.add(truncate_with_hash(event.event_no), one.serialized());
+    sorted_by_event_number_.add(fitted(event.event_no), one.serialized());
   }
 
   IEventRepository& store_;

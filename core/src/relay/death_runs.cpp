@@ -17,12 +17,12 @@ bool is_streak_worth_a_warning(std::size_t run) {
 
 }  // namespace
 
-void DeathRuns::delivered(const Event& event) {
+void ConsecutiveDeadLetters::delivered(const Event& event) {
   route_dead_streak_ = 0;
   if (!dead_streak_by_endpoint_.empty()) dead_streak_by_endpoint_.erase(Endpoint::of(fields_, event));
 }
 
-std::string DeathRuns::died(const Event& event, const Outcome& outcome) {
+std::string ConsecutiveDeadLetters::died(const Event& event, const Outcome& outcome) {
   const auto warning = [&](std::size_t run, const std::string& where) {
     return std::to_string(run) + " events in a row are dead" + where + " (" +
            utf8::for_message(outcome.reason, kMaxReasonBytesInWarning) + ")";

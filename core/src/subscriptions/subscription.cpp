@@ -59,7 +59,7 @@ std::string MemberMatch::to_string() const {
 
 bool MemberMatch::matches(const EventContent& event) const { return subscribed::EventJsonFields(event).meets(*this); }
 
-bool Interest::wants_kind(const EventContent& event) const noexcept {
+bool SubscriptionFilter::wants_kind(const EventContent& event) const noexcept {
   if (event.event_type == kUnreadableType && std::count(event_types.begin(), event_types.end(), kUnreadableType) == 0)
     return false;
   return matches_globs_or_unfiltered(topics, event.topic ? std::string_view{*event.topic} : std::string_view{}) &&
@@ -68,7 +68,7 @@ bool Interest::wants_kind(const EventContent& event) const noexcept {
          matches_globs_or_unfiltered(aggregate_types, event.aggregate_type);
 }
 
-bool Interest::wants(const EventContent& event) const {
+bool SubscriptionFilter::wants(const EventContent& event) const {
   return wants_kind(event) && subscribed::EventJsonFields(event).meets_all(members);
 }
 

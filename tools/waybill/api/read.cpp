@@ -51,7 +51,7 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::optional<Timestamp> recorded;
   std::optional<waybill::Handover> handover;
   bool is_late = false;
-  std::vector<Explanation> reasons;
+  std::vector<Problem> reasons;
   const auto figures = context.figures.latest();
   const auto event = context.stores.use([&](IEventRepository& store) {
     auto found = store.find(event_no);

@@ -74,15 +74,15 @@ std::string advice_for(const Problem& problem, const Session& session) {
   return cure;
 }
 
-std::string joined_details(const std::vector<Explanation>& reasons) {
+std::string joined_details(const std::vector<Problem>& reasons) {
   std::string text;
-  for (const Explanation& one : reasons) text.append(text.empty() ? "" : "; ").append(one.detail);
+  for (const Problem& one : reasons) text.append(text.empty() ? "" : "; ").append(one.detail);
   return text;
 }
 
-std::string advice_text(const std::vector<Explanation>& reasons, const Session& session) {
+std::string advice_text(const std::vector<Problem>& reasons, const Session& session) {
   std::string text;
-  for (const Explanation& one : reasons)
+  for (const Problem& one : reasons)
     if (const std::string cure = advice_for(one, session); !cure.empty())
       text.append(text.empty() ? "" : "; ").append(cure);
   return text;
@@ -119,7 +119,7 @@ ordered_json problems_json(const std::vector<Problem>& problems) {
   return list;
 }
 
-void add_reasons(const std::vector<Explanation>& reasons, std::string& event_json) {
+void add_reasons(const std::vector<Problem>& reasons, std::string& event_json) {
   // The event is a serialized JSON object, so the member goes in before its closing brace.
   if (reasons.empty()) return;
   event_json.insert(event_json.size() - 1, R"(,"reasons":)" + json_text(problems_json(reasons)));

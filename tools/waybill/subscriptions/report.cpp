@@ -68,16 +68,16 @@ std::string filter_text(const Subscription& subscription) {
   return text.empty() ? "all events" : text;
 }
 
-std::map<std::string, std::vector<Explanation>> reasons_by_subscription(const std::vector<Explanation>& reasons) {
-  std::map<std::string, std::vector<Explanation>> by_name;
-  for (const Explanation& one : reasons)
+std::map<std::string, std::vector<Problem>> reasons_by_subscription(const std::vector<Problem>& reasons) {
+  std::map<std::string, std::vector<Problem>> by_name;
+  for (const Problem& one : reasons)
     if (one.destination && one.destination->is_subscription) by_name[one.destination->key].push_back(one);
   return by_name;
 }
 
 /// Returns why the destination is down, or an empty text if it is up or the delivery does not wait for it.
-std::string destination_down_reason(const std::vector<Explanation>& reasons) {
-  for (const Explanation& one : reasons) {
+std::string destination_down_reason(const std::vector<Problem>& reasons) {
+  for (const Problem& one : reasons) {
     if (!one.destination || (one.kind != Problem::Kind::down && one.kind != Problem::Kind::paused)) continue;
     const DestinationHealth& to = *one.destination;
     if (to.paused && to.paused->down_since)
@@ -87,7 +87,7 @@ std::string destination_down_reason(const std::vector<Explanation>& reasons) {
   return {};
 }
 
-std::string delivery_status_text(const Delivery& delivery, const std::vector<Explanation>& reasons) {
+std::string delivery_status_text(const Delivery& delivery, const std::vector<Problem>& reasons) {
   const std::string why = delivery.reason.empty() ? "" : " (" + delivery.reason + ")";
   if (delivery.state == Delivery::State::delivered)
     return delivery.last_try ? "at " + format_short(*delivery.last_try) : "";
@@ -156,7 +156,7 @@ nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const
   return list;
 }
 
-void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, std::string& event_json) {
+void add_deliveries(const EventDeliveries& known, const std::vector<Problem>& reasons, std::string& event_json) {
   if (known.deliveries.empty()) return;
   auto reasons_of = reasons_by_subscription(reasons);
   std::map<std::string, std::vector<DeliveryAttempt>> history_of;
@@ -232,13 +232,13 @@ void print_subscription_counts(const StoreCounts& counts, const StoreHealth& hea
   table.print();
 }
 
-void print_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, const Session& session) {
+void print_deliveries(const EventDeliveries& known, const std::vector<Problem>& reasons, const Session& session) {
   if (known.deliveries.empty()) return;
   print_line("");
   Table table{{{"SUBSCRIPTION", 0}, {"DELIVERY", 0}, {"", 0}}};
   auto reasons_of = reasons_by_subscription(reasons);
   for (const Delivery& one : known.deliveries) {
-    const std::vector<Explanation>& own = reasons_of[one.subscription];
+    const std::vector<Problem>& own = reasons_of[one.subscription];
     table.add({one.subscription, std::string{to_string(one.state)}, delivery_status_text(one, own)});
     if (const std::string cures = advice_text(own, session); !cures.empty()) table.add({"", "", "-> " + cures});
   }

@@ -33,7 +33,7 @@ struct EventDeliveries {
 [[nodiscard]] nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const StoreHealth& health);
 /// Gives an event's JSON object the member `deliveries`, if there are any. Its payload stays as it was written.
 /// `reasons` are those of explain_event().
-void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, std::string& event_json);
+void add_deliveries(const EventDeliveries& known, const std::vector<Problem>& reasons, std::string& event_json);
 
 /// Prints a line for each. The store tells whether a relay runs.
 void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository& store);
@@ -41,6 +41,6 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventReposi
 void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository& store);
 void print_subscription_counts(const StoreCounts& counts, const StoreHealth& health);
 /// Prints what happened to each delivery and what comes next, and then the history of attempts.
-void print_deliveries(const EventDeliveries& known, const std::vector<Explanation>& reasons, const Session& session);
+void print_deliveries(const EventDeliveries& known, const std::vector<Problem>& reasons, const Session& session);
 
 }  // namespace waybill::cli

@@ -65,10 +65,10 @@ std::string explain_missing_deliveries(const Event& event) {
 /// Prints the event's overall state. If it still waits for its route, that is why, and what to do. If its route only
 /// hands events over to subscriptions, their deliveries decide. Otherwise it is the route's outcome, after the
 /// subscriptions that don't have the event (`missing`).
-void print_route_status(const Event& event, std::vector<Explanation> reasons, const std::vector<Delivery>& deliveries,
+void print_route_status(const Event& event, std::vector<Problem> reasons, const std::vector<Delivery>& deliveries,
                         IEventRepository& store, const Session& session) {
   print_line("");
-  std::erase_if(reasons, [](const Explanation& one) { return one.destination && one.destination->is_subscription; });
+  std::erase_if(reasons, [](const Problem& one) { return one.destination && one.destination->is_subscription; });
   if (!reasons.empty()) {
     const std::string state = is_dead(event) ? "dead" : std::string{to_string(event.publish_status)};
     print_line(printable_line(state + ": " + joined_details(reasons)));
@@ -139,7 +139,7 @@ int run(const ShowOptions& options, const Session& session) {
         "show", "no event '" + options.event_no + "' in " + session.store_name() + (meant.empty() ? "" : "; " + meant));
     return kFailed;
   }
-  const std::vector<Explanation> reasons = explain_event(*repository, *event);
+  const std::vector<Problem> reasons = explain_event(*repository, *event);
   EventDeliveries known;
   if constexpr (kWithSubscriptions) known = deliveries_of_event(*repository, *event);
   if (session.common.json) {

@@ -135,7 +135,7 @@ class HeadersJsonBuilder {
 std::optional<std::string> topic_column_value(std::string_view bytes) {
   if (bytes.empty()) return std::nullopt;
   std::string text = as_text(bytes);
-  return utf8_length(text) > kMaxTopicCharacters ? truncate_with_hash(std::move(text)) : text;
+  return utf8_length(text) > kMaxTopicCharacters ? fitted(std::move(text)) : text;
 }
 
 /// Returns the message's own headers, plus the parts of it that the columns do not hold in full.
@@ -202,7 +202,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
   if (rules.accepts_minimal) routed = with_id_as_header(message);
   const Message& plain = routed ? *routed : message;
   NewEvent event;
-  event.event_source = truncate_with_hash(std::string{rules.broker.scheme});
+  event.event_source = fitted(std::string{rules.broker.scheme});
   event.event_payload = payload_of_body(content_type_of(rules.broker.binding, plain), plain.body);
   event.topic = topic_column_value(plain.topic);
   event.routing_key = topic_column_value(plain.routing_key);
@@ -222,7 +222,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
         value.starts_with(kDebeziumTopicPrefix) && value.size() > kDebeziumTopicPrefix.size())
       value.erase(0, kDebeziumTopicPrefix.size());
     if (rules.accepts_minimal && is_number) move_origin_from_id_to_event(value, event);
-    event.*mapped.column = truncate_with_hash(std::move(value));
+    event.*mapped.column = fitted(std::move(value));
   }
   event.event_headers = headers_for(event, plain, rules.broker.binding, rules.accepts_minimal);
   return event;
@@ -239,7 +239,7 @@ bool add_address(NewEvent& cloudevent, const Message& message) {
   // A CloudEvent that names no aggregate was parsed as an aggregate of its own. The message's key is a better one.
   const bool is_own_aggregate =
       cloudevent.aggregate_id == cloudevent.event_no && cloudevent.aggregate_type == cloudevent.event_source;
-  if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = truncate_with_hash(as_text(message.key));
+  if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = fitted(as_text(message.key));
   return address() != before;
 }
 

@@ -59,7 +59,7 @@ void CallMessage::add(const Event& event) {
   const auto null = [&] { events_json_ += "null,"; };
   const auto number = [&](auto value) { (events_json_ += std::to_string(value)) += ','; };
   events_json_ += events_json_.empty() ? "[" : ",[";
-  text(truncate_with_hash(event.event_no));  // It has to fit into the inbox.
+  text(fitted(event.event_no));  // It has to fit into the inbox.
   text(event.event_type);
   text(attribute("eventsource", attribute("source")));
   text(event.aggregate_type);

@@ -108,7 +108,7 @@ class TopicArrivals final : public IArrivals {
     std::string number = number_from_headers_.fill(message, {});
     if (number.empty() && content_type_of(kafka_broker().binding, message).starts_with("application/cloudevents"))
       number = number_from_body_.fill(message, message.body);
-    return truncate_with_hash(std::move(number));
+    return fitted(std::move(number));
   }
 
   [[nodiscard]] std::string event_number_by_url_options(const Message& message) const {
