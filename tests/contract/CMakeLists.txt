@@ -43,6 +43,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   views_test.cpp
   wakeup_test.cpp
   write_once_test.cpp)
+target_include_directories(waybill_contract_tests PRIVATE "${PROJECT_SOURCE_DIR}/core/src")
 
 # Each case is a test for each database. The tag [local] keeps it from the servers, and [once] means that it chooses no
 # store. The cases of size are quick in memory only. On a server, a quick case leaves out the user's own table, which

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "contract/subscription_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {
@@ -243,9 +244,9 @@ TEST_CASE_METHOD(BoundedOutage,
   Duration stopwatch{0};
   const auto try_after = [&](Duration time, const Outcome& outcome) {
     clock().advance(time);
-    Gate::Pass pass = gate->admit(1, now());
+    HeldPass pass = take_pass(*gate, 1, now());
     REQUIRE(pass.events() == 1);
-    (void)gate->report(pass, std::span(&outcome, 1), now());
+    report_to(*gate, pass, std::span(&outcome, 1), now());
     watch.look(*store, stopwatch += time);
   };
   try_after(1h, Outcome::unavailable("refused"));

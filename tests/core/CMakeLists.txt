@@ -7,8 +7,6 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   cloudevents_test.cpp
   codec_test.cpp
   database_url_test.cpp
-  destination_condition_test.cpp
-  destination_state_test.cpp
   error_test.cpp
   event_test.cpp
   idle_pace_test.cpp

@@ -6,6 +6,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   breaker_test.cpp
   claim_cost_test.cpp
   destination_flow_test.cpp
+  destination_state_test.cpp
   endpoint_test.cpp
   engine_fixture.cpp
   error_code_test.cpp

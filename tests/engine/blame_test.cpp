@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "engine/subscription_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::test {
@@ -110,28 +111,28 @@ TEST_CASE_METHOD(Blaming, "a single relay crash does not reduce the batch size")
 TEST_CASE("an event that may crash the relay is sent alone, and full batches resume a few claims later") {
   const Timestamp now = kEarliestSetClock;
   Gate gate;
-  Gate::Pass first = gate.admit(100, now);
-  Gate::Pass second = gate.admit(100, now);
+  HeldPass first = take_pass(gate, 100, now);
+  HeldPass second = take_pass(gate, 100, now);
   REQUIRE(gate.isolate(first, now));
   CHECK_FALSE(gate.isolate(second, now));
-  CHECK(gate.admit(100, now).events() == 0);
+  CHECK(take_pass(gate, 100, now).events() == 0);
   CHECK(gate.next_time(now) > now);
   first.reduce(0);
   std::vector<std::size_t> passes(5);
-  for (std::size_t& events : passes) events = gate.admit(100, now).events();
+  for (std::size_t& events : passes) events = take_pass(gate, 100, now).events();
   CHECK(passes == std::vector<std::size_t>{1, 1, 1, 1, 100});
 }
 
 TEST_CASE("an outage found while a suspected poison event is sent alone blocks sending for one pause only") {
   const Timestamp now = kEarliestSetClock;
   Gate gate;
-  Gate::Pass suspect = gate.admit(1, now);
-  Gate::Pass other = gate.admit(1, now);
-  Gate::Pass late = gate.admit(1, now);
+  HeldPass suspect = take_pass(gate, 1, now);
+  HeldPass other = take_pass(gate, 1, now);
+  HeldPass late = take_pass(gate, 1, now);
   REQUIRE(gate.isolate(suspect, now));
-  (void)gate.report(other, std::vector{Outcome::unavailable("down")}, now);
+  report_to(gate, other, std::vector{Outcome::unavailable("down")}, now);
   CHECK_FALSE(gate.isolate(late, now));
-  CHECK(gate.admit(1, now + 1s).events() == 1);
+  CHECK(take_pass(gate, 1, now + 1s).events() == 1);
 }
 
 TEST_CASE_METHOD(Blaming, "an outage of hours costs no attempt, and the backlog follows within a minute") {
@@ -220,8 +221,8 @@ TEST_CASE("a destination is marked as failing after three different events fail,
   const auto report = [&](std::vector<std::int64_t> ids, std::vector<Outcome> outcomes) {
     std::vector<Event> events(ids.size());
     for (std::size_t at = 0; at < ids.size(); ++at) events[at].id = ids[at];
-    Gate::Pass pass = gate.admit(100, now += 1min);
-    return gate.report(pass, events, outcomes, now).attempts;
+    HeldPass pass = take_pass(gate, 100, now += 1min);
+    return report_to(gate, pass, events, outcomes, now).attempts;
   };
   using enum Gate::Attempts;
   const Outcome failed = Outcome::retry("HTTP 500");
@@ -328,8 +329,8 @@ TEST_CASE_METHOD(Blaming, "a good event gets past a poison one in its batch even
   Relay routes = make_relay();
   const std::shared_ptr<Gate> other = routes.routes().front().gate->with_own_pause();
   for (int turn = 0; turn < 100; ++turn) {
-    if (Gate::Pass pass = other->admit(1, clock->now()); pass.events() > 0)
-      (void)other->report(pass, std::vector{Outcome::delivered()}, clock->now());
+    if (HeldPass pass = take_pass(*other, 1, clock->now()); pass.events() > 0)
+      report_to(*other, pass, std::vector{Outcome::delivered()}, clock->now());
     (void)routes.step();
     clock->advance(250ms);
   }

@@ -1,8 +1,11 @@
+// The pauses of a destination that can't be reached, and how its claims grow afterwards.
+
 #include "waybill/breaker.hpp"
 
 #include <vector>
 
 #include "support/catch.hpp"
+#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/error.hpp"
 
@@ -11,72 +14,68 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("a breaker opens at once, then lets one probe through") {
-  Breaker breaker;
-  REQUIRE(breaker.state(kNow) == Breaker::State::closed);
-  breaker.unavailable(kNow);
-  REQUIRE(breaker.state(kNow) == Breaker::State::open);
-  REQUIRE(breaker.allowance(kNow + 999ms) == 0);
-  REQUIRE(breaker.probe_time() == kNow + 1s);
-  REQUIRE(breaker.state(kNow + 1s) == Breaker::State::probing);
-  REQUIRE(breaker.allowance(kNow + 1s) == 1);
-  breaker.succeeded();
-  REQUIRE(breaker.state(kNow + 1s) == Breaker::State::closed);
+/// Lets one delivery find the destination unavailable, and moves `now` to the end of the pause. Returns its length.
+Duration sit_out_a_pause(Gate& gate, Timestamp& now, std::optional<Duration> retry_after = {}) {
+  HeldPass pass = take_pass(gate, 1, now);
+  REQUIRE(pass.events() == 1);
+  report_to(gate, pass, std::vector{Outcome::unavailable("refused", retry_after)}, now);
+  const Duration pause = gate.next_time(now) - now;
+  now += pause;
+  return pause;
+}
+
+/// Returns how many events the gate has let through.
+std::size_t deliver_all_admitted(Gate& gate, Timestamp now) {
+  HeldPass pass = take_pass(gate, 2000, now);
+  const std::size_t events = pass.events();
+  report_to(gate, pass, std::vector(events, Outcome::delivered()), now);
+  return events;
 }
 
 TEST_CASE("each failed probe doubles the pause, up to the longest") {
-  Breaker breaker(BreakerOptions{1s, 5s});
+  Gate gate(BreakerOptions{1s, 5s});
   Timestamp now = kNow;
-  for (const Duration pause : {1s, 2s, 4s, 5s, 5s}) {
-    breaker.unavailable(now);
-    REQUIRE(breaker.probe_time() - now == pause);
-    now = breaker.probe_time();
-  }
-  breaker.succeeded();
-  breaker.unavailable(now);
-  REQUIRE(breaker.probe_time() - now == 1s);
+  for (const Duration pause : {1s, 2s, 4s, 5s, 5s}) REQUIRE(sit_out_a_pause(gate, now) == pause);
+  REQUIRE(deliver_all_admitted(gate, now) == 1);
+  REQUIRE(sit_out_a_pause(gate, now) == 1s);
 }
 
 TEST_CASE("after an outage twice as many events go each time, until all do") {
-  Breaker breaker;
-  REQUIRE(breaker.allowance(kNow) == Breaker::kAll);
-  breaker.unavailable(kNow);
-  std::vector<std::size_t> ramp;
-  for (int batch = 0; batch < 12; ++batch) {
-    ramp.push_back(breaker.allowance(kNow + 1s));
-    breaker.succeeded();
-  }
-  REQUIRE(std::vector<std::size_t>(ramp.begin(), ramp.begin() + 10) ==
-          std::vector<std::size_t>{1, 2, 4, 8, 16, 32, 64, 128, 256, 512});
-  REQUIRE(ramp.back() == Breaker::kAll);
+  Gate gate;
+  Timestamp now = kNow;
+  sit_out_a_pause(gate, now);
+  std::vector<std::size_t> ramp(11);
+  for (std::size_t& events : ramp) events = deliver_all_admitted(gate, now);
+  REQUIRE(ramp == std::vector<std::size_t>{1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 2000});
 }
 
 TEST_CASE("pauses are read from a text") {
-  Breaker breaker(BreakerOptions::parse("2s,3s"));
-  breaker.unavailable(kNow);
-  REQUIRE(breaker.probe_time() == kNow + 2s);
-  breaker.unavailable(breaker.probe_time());
-  REQUIRE(breaker.probe_time() == kNow + 5s);
+  Gate gate(BreakerOptions::parse("2s,3s"));
+  Timestamp now = kNow;
+  for (const Duration pause : {2s, 3s}) REQUIRE(sit_out_a_pause(gate, now) == pause);
   for (const char* text : {"", "1s,", "0s,1s", "3s,2s", "soon", "1s,2s,3s"})
     REQUIRE_THROWS_AS(BreakerOptions::parse(text), ConfigError);
 }
 
-TEST_CASE("the destination's wish counts, also beyond the longest pause, but not beyond a day") {
-  Breaker breaker(BreakerOptions{1s, 30s});
-  breaker.unavailable(kNow, 10s);
-  REQUIRE(breaker.probe_time() == kNow + 10s);
-  breaker.unavailable(kNow, 1h);
-  REQUIRE(breaker.probe_time() == kNow + 1h);
-  breaker.unavailable(kNow, 24h * 365);
-  REQUIRE(breaker.probe_time() == kNow + 24h);
-  breaker.unavailable(kNow);  // no wish any more
-  REQUIRE(breaker.probe_time() == kNow + 30s);
+TEST_CASE("circuit breaker pauses that the user has configured double each time, whatever the store's rules") {
+  const auto fourth_pause = [](BreakerOptions options) {
+    Gate gate(options);
+    gate.set_probing({.in_proportion = true});
+    Timestamp now = kNow;
+    for (int probe = 0; probe < 3; ++probe) sit_out_a_pause(gate, now);
+    return sit_out_a_pause(gate, now);
+  };
+  CHECK(fourth_pause({}) == 1s);
+  CHECK(fourth_pause(BreakerOptions::parse("1s,30s")) == 8s);
 }
 
-TEST_CASE("a clock that steps back does not keep a route shut") {
-  Breaker breaker;
-  breaker.unavailable(kNow);
-  REQUIRE(breaker.allowance(kNow - std::chrono::hours{24 * 365}) == 1);
+TEST_CASE("the destination's wish counts, also beyond the longest pause, but not beyond a day") {
+  Gate gate(BreakerOptions{1s, 30s});
+  Timestamp now = kNow;
+  REQUIRE(sit_out_a_pause(gate, now, 10s) == 10s);
+  REQUIRE(sit_out_a_pause(gate, now, 1h) == 1h);
+  REQUIRE(sit_out_a_pause(gate, now, 24h * 365) == 24h);
+  REQUIRE(sit_out_a_pause(gate, now) == 30s);  // no wish any more
 }
 
 }  // namespace

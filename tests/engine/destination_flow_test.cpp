@@ -2,6 +2,7 @@
 
 #include "relay/gate_state.hpp"
 #include "support/catch.hpp"
+#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 
 namespace waybill::test {
@@ -64,15 +65,15 @@ TEST_CASE_METHOD(WithEndpoints, "with 10,000 endpoints in trouble, these stay kn
 TEST_CASE("a gate ignores the end of failures that were recorded for another kind of endpoint") {
   Gate gate;
   gate.set_probing({.while_failing = true});
-  gate.adopt_run(unit_of_topic("orders"), {kNow, kNow, true});
-  gate.end_run({{.event_type = true}, {{}, "orders", {}}});
+  LockedGate(gate).flow().find_or_add(unit_of_topic("orders"))->merge_stored_failure_run({kNow, kNow, true});
+  LockedGate(gate).end_failure_run({{.event_type = true}, {{}, "orders", {}}}, kNow);
   CHECK(gate.state().failing_since == kNow);
 }
 
 TEST_CASE("an event that was not sent to its endpoint is no sign that the destination works") {
   Gate gate;
-  Gate::Pass pass = gate.admit(1, kNow);
-  (void)gate.report(pass, std::vector{at_its_topic(Outcome::not_attempted("no time"))}, kNow);
+  HeldPass pass = take_pass(gate, 1, kNow);
+  report_to(gate, pass, std::vector{at_its_topic(Outcome::not_attempted("no time"))}, kNow);
   CHECK(gate.tally().successes == 0);
 }
 
@@ -80,13 +81,13 @@ TEST_CASE("a worker that may send nothing does not get the destination to itself
   Gate gate;
   Gate::Pass none;
   CHECK_FALSE(gate.isolate(none, kNow));
-  CHECK(gate.admit(10, kNow).events() == 1);
+  CHECK(take_pass(gate, 10, kNow).events() == 1);
 }
 
 TEST_CASE("a worker is told to wait while a probe is under way, even if the probe's pass was given back") {
   Gate gate;
-  Gate::Pass pass = gate.admit(1, kNow);
-  (void)gate.report(pass, std::vector{Outcome::unavailable("refused")}, kNow);
+  HeldPass pass = take_pass(gate, 1, kNow);
+  report_to(gate, pass, std::vector{Outcome::unavailable("refused")}, kNow);
   const Timestamp later = kNow + 1s;
   REQUIRE(gate.next_time(later) == later);
   {
@@ -100,7 +101,7 @@ TEST_CASE("at most 1,000 event types without a handler are counted, also by a ga
   Gate gate;
   gate.take_only({"PAID"}, {});
   for (const Timestamp now : {kNow, kNow + 1s}) {
-    const Gate::Pass pass = gate.admit(1, now);
+    const HeldPass pass = take_pass(gate, 1, now);
     for (int number = 0; number < 1100; ++number) (void)pass.endpoints()->takes_type(std::to_string(number));
   }
   CHECK(gate.state().endpoints_paused == 1000);

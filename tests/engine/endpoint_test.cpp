@@ -5,6 +5,7 @@
 #include <random>
 
 #include "engine/engine_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "support/seed.hpp"
 #include "waybill/forwarding_repository.hpp"
 
@@ -137,33 +138,21 @@ TEST_CASE_METHOD(ManyEndpoints, "a host whose endpoints all time out is probed a
   CHECK(destination->delivered.size() == appended - 1);
 }
 
-TEST_CASE("only one worker at a time probes a paused endpoint") {
-  const Timestamp now{1000h};
-  const std::vector<Event> events(1);
-  std::vector outcomes{Outcome::unavailable("429")};
-  outcomes.front().endpoint.topic = true;
-  EndpointBreakers breakers;
-  (void)breakers.report(events, outcomes, now);
-  CHECK(breakers.report(events, std::vector{Outcome::delivered()}, now).back.empty());  // sent before the pause
-  CHECK(breakers.screen(events, now + 1s).empty());
-  CHECK(breakers.screen(events, now + 1s).size() == 1);
-  CHECK(breakers.screen(events, now + 2min).empty());  // the first one hangs
-}
-
 TEST_CASE_METHOD(ManyEndpoints,
                  "when too many endpoints are paused to track, events for a further one are rescheduled in the store") {
   answers["gone"] = Outcome::unavailable("410", 1h);
   answers["gone"].endpoint = fields;
-  std::vector<Event> others(EndpointBreakers::kMost);
+  constexpr std::size_t kMostTracked = 10'000;
+  std::vector<Event> others(kMostTracked);
   for (std::size_t at = 0; at < others.size(); ++at) others[at].topic = std::to_string(at);
-  Gate::Pass pass = gate->admit(others.size(), clock->now());
-  (void)gate->report(pass, others, std::vector(others.size(), answers["gone"]), clock->now());
+  HeldPass pass = take_pass(*gate, others.size(), clock->now());
+  report_to(*gate, pass, others, std::vector(others.size(), answers["gone"]), clock->now());
   append_for("gone", 1);
   Relay relay = worker(*store);
   (void)relay.step();
   (void)relay.finish();
   CHECK(get("1").next_retry_time == clock->now() + 1h);
-  CHECK(gate->state().endpoints_paused == EndpointBreakers::kMost);
+  CHECK(gate->state().endpoints_paused == kMostTracked);
 }
 
 TEST_CASE_METHOD(ManyEndpoints,

@@ -2,6 +2,7 @@
 
 #include "engine/engine_fixture.hpp"
 #include "relay/outage_note.hpp"
+#include "support/gate_driver.hpp"
 
 namespace waybill::test {
 namespace {
@@ -68,7 +69,7 @@ TEST_CASE_METHOD(WithStoredRun, "a relay that does not wait for failing destinat
   follow_and_count_searches();
   look_for(10s);
   CHECK_FALSE(gate->is_failing());
-  gate->adopt_run({}, failing_now().run);
+  LockedGate(*gate).whole_destination().merge_stored_failure_run(failing_now().run);
   watch.expect_news();
   look_for(10s);
   CHECK(searches == 0);

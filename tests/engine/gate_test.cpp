@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "support/catch.hpp"
+#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 
 namespace waybill::test {
@@ -15,9 +16,9 @@ std::vector<Outcome> all(std::size_t count, const Outcome& outcome) { return std
 
 /// Sends what is let through, and reports it at once.
 std::size_t send(Gate& gate, Timestamp now, const Outcome& outcome = Outcome::delivered(), std::size_t most = 100) {
-  Gate::Pass pass = gate.admit(most, now);
+  HeldPass pass = take_pass(gate, most, now);
   const std::size_t events = pass.events();
-  (void)gate.report(pass, all(events, outcome), now);
+  report_to(gate, pass, all(events, outcome), now);
   return events;
 }
 
@@ -31,17 +32,17 @@ TEST_CASE("a gate lets all through, and says what is known of its destination") 
   CHECK(send(gate, kNow) == 100);
   CHECK(gate.next_time(kNow) == kNow);
   CHECK(gate.state() == succeeding(100, {}));
-  Gate::Pass pass = gate.admit(5, kNow);
-  CHECK(gate.report(pass, all(5, Outcome::unavailable("refused")), kNow) == News::down);
+  HeldPass pass = take_pass(gate, 5, kNow);
+  CHECK(report_to(gate, pass, all(5, Outcome::unavailable("refused")), kNow) == News::down);
   CHECK(gate.state() == succeeding(100, {kNow, kNow + 1s, "refused", kNow}));
   CHECK(gate.next_time(kNow) == kNow + 1s);
   CHECK(send(gate, kNow + 999ms) == 0);
 
-  pass = gate.admit(5, kNow + 1s);
-  CHECK(gate.report(pass, all(1, Outcome::unavailable("time-out")), kNow + 2s) == News::down);
+  pass = take_pass(gate, 5, kNow + 1s);
+  CHECK(report_to(gate, pass, all(1, Outcome::unavailable("time-out")), kNow + 2s) == News::down);
   CHECK(gate.state() == succeeding(100, {kNow, kNow + 4s, "time-out", kNow + 2s}));
-  pass = gate.admit(5, kNow + 4s);
-  CHECK(gate.report(pass, all(1, Outcome::delivered()), kNow + 4s) == News::back);
+  pass = take_pass(gate, 5, kNow + 4s);
+  CHECK(report_to(gate, pass, all(1, Outcome::delivered()), kNow + 4s) == News::back);
   // What was wrong can still be read when it is over.
   CHECK(gate.state() == succeeding(100, {std::nullopt, std::nullopt, "time-out", kNow + 2s}));
 }
@@ -53,11 +54,11 @@ TEST_CASE("a relay does not leave its events to others because one of its own wo
   (void)send(gate, kNow + 1s);  // Claims now ramp up, so one worker at a time gets a pass.
   Outcome timeout = Outcome::unavailable("no answer");
   timeout.in_doubt = true;
-  Gate::Pass failing = gate.admit(1, kNow + 3s);
-  (void)gate.report(failing, std::vector<Event>(1), all(1, timeout), kNow + 3s);
+  HeldPass failing = take_pass(gate, 1, kNow + 3s);
+  report_to(gate, failing, std::vector<Event>(1), all(1, timeout), kNow + 3s);
   REQUIRE(gate.is_down());
   REQUIRE(gate.may_deliver(kNow + 5s));
-  const Gate::Pass pass = gate.admit(100, kNow + 5s);
+  const HeldPass pass = take_pass(gate, 100, kNow + 5s);
   REQUIRE(gate.next_time(kNow + 5s) > kNow + 5s);
   CHECK(gate.may_deliver(kNow + 5s));
 }
@@ -75,11 +76,11 @@ TEST_CASE("after an outage one worker tries the destination for all, with more e
   (void)send(gate, kNow, Outcome::unavailable("down"));
   const Timestamp later = kNow + 1s;
   for (const std::size_t events : {1U, 2U, 4U, 8U}) {
-    Gate::Pass trial = gate.admit(100, later);
+    HeldPass trial = take_pass(gate, 100, later);
     CHECK(trial.events() == events);
-    CHECK(gate.admit(100, later).events() == 0);
+    CHECK(take_pass(gate, 100, later).events() == 0);
     CHECK(gate.next_time(later) > later);
-    (void)gate.report(trial, all(events, Outcome::delivered()), later);
+    report_to(gate, trial, all(events, Outcome::delivered()), later);
   }
   CHECK(gate.next_time(later) == later);
 }
@@ -87,20 +88,20 @@ TEST_CASE("after an outage one worker tries the destination for all, with more e
 TEST_CASE("a worker that found no event to try with, or hangs, does not keep the others out") {
   Gate gate;
   (void)send(gate, kNow, Outcome::unavailable("down"));
-  { const Gate::Pass unused = gate.admit(100, kNow + 1s); }
-  const Gate::Pass hanging = gate.admit(100, kNow + 1s);
+  { const HeldPass unused = take_pass(gate, 100, kNow + 1s); }
+  const HeldPass hanging = take_pass(gate, 100, kNow + 1s);
   CHECK(hanging.events() == 1);
-  CHECK(gate.admit(100, kNow + 30s).events() == 0);
-  CHECK(gate.admit(100, kNow + 2min).events() == 1);
+  CHECK(take_pass(gate, 100, kNow + 30s).events() == 0);
+  CHECK(take_pass(gate, 100, kNow + 2min).events() == 1);
 }
 
 TEST_CASE("a trial that began before the clock was set back keeps nobody out") {
   Gate gate;
   (void)send(gate, kNow, Outcome::unavailable("down"));
-  const Gate::Pass hanging = gate.admit(100, kNow + 1s);
+  const HeldPass hanging = take_pass(gate, 100, kNow + 1s);
   REQUIRE(hanging.events() == 1);
   gate.try_now(kNow - 1h);
-  CHECK(gate.admit(100, kNow - 1h).events() == 1);
+  CHECK(take_pass(gate, 100, kNow - 1h).events() == 1);
 }
 
 TEST_CASE("gates to one destination share its rate and its outage, and are paused apart") {
@@ -116,29 +117,29 @@ TEST_CASE("gates to one destination share its rate and its outage, and are pause
 
 TEST_CASE("what was sent before an outage was noticed says nothing new about it") {
   Gate gate;
-  std::vector<Gate::Pass> under_way;
-  for (int worker = 0; worker < 16; ++worker) under_way.push_back(gate.admit(10, kNow));
-  CHECK(gate.report(under_way[0], all(10, Outcome::unavailable("refused")), kNow) == News::down);
+  std::vector<HeldPass> under_way;
+  for (int worker = 0; worker < 16; ++worker) under_way.push_back(take_pass(gate, 10, kNow));
+  CHECK(report_to(gate, under_way[0], all(10, Outcome::unavailable("refused")), kNow) == News::down);
   for (std::size_t worker = 1; worker < 15; ++worker)
-    CHECK(gate.report(under_way[worker], all(10, Outcome::unavailable("refused")), kNow) == News::none);
-  CHECK(gate.report(under_way[15], all(10, Outcome::delivered()), kNow) == News::none);
+    CHECK(report_to(gate, under_way[worker], all(10, Outcome::unavailable("refused")), kNow) == News::none);
+  CHECK(report_to(gate, under_way[15], all(10, Outcome::delivered()), kNow) == News::none);
   CHECK(gate.next_time(kNow) == kNow + 1s);  // and not the longest pause after fifteen failures
   CHECK(gate.state().down_since == kNow);
 }
 
 TEST_CASE("the longest wish counts, of a batch and of all workers") {
   Gate gate;
-  Gate::Pass first = gate.admit(10, kNow);
-  Gate::Pass second = gate.admit(10, kNow);
-  Gate::Pass third = gate.admit(10, kNow);
+  HeldPass first = take_pass(gate, 10, kNow);
+  HeldPass second = take_pass(gate, 10, kNow);
+  HeldPass third = take_pass(gate, 10, kNow);
   const std::vector mixed{Outcome::unavailable("502"), Outcome::unavailable("429", 1min),
                           Outcome::unavailable("429", 5s)};
-  (void)gate.report(first, mixed, kNow);
+  report_to(gate, first, mixed, kNow);
   CHECK(gate.next_time(kNow) == kNow + 1min);
-  (void)gate.report(second, all(1, Outcome::unavailable("429", 1h)), kNow);
-  (void)gate.report(third, mixed, kNow);
+  report_to(gate, second, all(1, Outcome::unavailable("429", 1h)), kNow);
+  report_to(gate, third, mixed, kNow);
   CHECK(gate.next_time(kNow) == kNow + 1h);
-  CHECK(gate.admit(10, kNow - 1ms).events() == 0);  // a worker that read the clock a moment before
+  CHECK(take_pass(gate, 10, kNow - 1ms).events() == 0);  // a worker that read the clock a moment before
 }
 
 TEST_CASE("events that were held back use up nothing of the rate") {
@@ -150,12 +151,12 @@ TEST_CASE("events that were held back use up nothing of the rate") {
 TEST_CASE("the rate is that of all workers together, and what did not go is not counted") {
   Gate gate{{}, RateLimit::parse("100/s")};
   {
-    Gate::Pass first = gate.admit(70, kNow);
-    const Gate::Pass second = gate.admit(70, kNow);
+    HeldPass first = take_pass(gate, 70, kNow);
+    const HeldPass second = take_pass(gate, 70, kNow);
     CHECK(first.events() == 70);
     CHECK(second.events() == 30);
     CHECK(gate.next_time(kNow) == kNow + 50ms);
-    (void)gate.report(first, all(60, Outcome::delivered()), kNow);
+    report_to(gate, first, all(60, Outcome::delivered()), kNow);
   }
   CHECK(send(gate, kNow) == 40);
   CHECK(send(gate, kNow) == 0);
@@ -163,10 +164,10 @@ TEST_CASE("the rate is that of all workers together, and what did not go is not 
 
 TEST_CASE("what a worker claimed less than it might have is the others' while it delivers") {
   Gate gate{{}, RateLimit::parse("100/s")};
-  Gate::Pass slow = gate.admit(100, kNow);
+  HeldPass slow = take_pass(gate, 100, kNow);
   slow.reduce(5);
   CHECK(slow.events() == 5);
-  CHECK(gate.admit(100, kNow).events() == 95);
+  CHECK(take_pass(gate, 100, kNow).events() == 95);
   slow.reduce(50);
   CHECK(slow.events() == 5);
 }

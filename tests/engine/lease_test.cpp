@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "engine/write_once_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/partition_lease.hpp"
 
@@ -171,8 +172,8 @@ class WithRoutes : public WithoutClaims {
   }
   void fail_at(const std::string& owner) {
     Gate& gate = *gates[owner][0];
-    Gate::Pass pass = gate.admit(1, clock->now());
-    (void)gate.report(pass, std::vector{Outcome::unavailable("down")}, clock->now());
+    HeldPass pass = take_pass(gate, 1, clock->now());
+    report_to(gate, pass, std::vector{Outcome::unavailable("down")}, clock->now());
   }
 
   std::map<std::string, std::vector<std::shared_ptr<Gate>>> gates;
@@ -206,7 +207,7 @@ TEST_CASE_METHOD(WithRoutes,
   CHECK(deliver_all(*other, of_route(0)).size() == 60);
 
   wait(1s);
-  Gate::Pass pass = gates["a"][0]->admit(1, clock->now());
+  HeldPass pass = take_pass(*gates["a"][0], 1, clock->now());
   ClaimRequest probe = of_route(0, 1);
   probe.probe = true;
   REQUIRE(take(probe).empty());

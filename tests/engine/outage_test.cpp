@@ -3,6 +3,7 @@
 #include "waybill/outage.hpp"
 
 #include "engine/engine_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {
@@ -188,8 +189,8 @@ class WatchedDestination : public Engine {
 
   void follow(std::optional<Duration> pause_after) { watch.follow({{key, "orders", gate, pause_after}}); }
   void report(const Outcome& outcome) {
-    Gate::Pass pass;
-    (void)gate->report(pass, std::span(&outcome, 1), clock->now());
+    HeldPass pass = take_pass(*gate, 0, clock->now());
+    report_to(*gate, pass, std::span(&outcome, 1), clock->now());
   }
   bool look_after(Duration time) {
     clock->advance(time);
@@ -347,14 +348,14 @@ TEST_CASE_METHOD(WatchedDestination, "the end of a run notes an outage's last fa
 
 TEST_CASE_METHOD(WatchedDestination, "a destination that a person resumes is tried at once") {
   go_down();
-  Gate::Pass probe = gate->admit(1, clock->now());
+  HeldPass probe = take_pass(*gate, 1, clock->now());
   REQUIRE(probe.events() == 1);
-  (void)gate->report(probe, std::vector{Outcome::unavailable("refused")}, clock->now());
+  report_to(*gate, probe, std::vector{Outcome::unavailable("refused")}, clock->now());
   (void)watch.look(watched, stopwatch += 1s);
   REQUIRE(resume_destination(*store, key, ""));
   CHECK(store->query({}, {}).at(1).event_payload.find(R"("resumed_by":"unknown")") != std::string::npos);
   CHECK(watch.look(watched, stopwatch + 1s));
-  CHECK(gate->admit(1, clock->now()).events() == 1);
+  CHECK(take_pass(*gate, 1, clock->now()).events() == 1);
   CHECK(lines_with("orders is resumed") == 1);
 }
 

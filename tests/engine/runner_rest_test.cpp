@@ -3,6 +3,7 @@
 #include <atomic>
 
 #include "engine/runner_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/partition_lease.hpp"
 
@@ -124,8 +125,8 @@ TEST_CASE_METHOD(Resting, "a run's summary does not report a down destination th
   std::vector<Route> routes(2);
   routes[0] = {RoutePattern::parse("invoices"), "down", nullptr};
   routes[1] = {RoutePattern{}, "up", std::make_unique<SinkTransport>(sink)};
-  Gate::Pass pass = routes[0].gate->admit(1, kNow);
-  (void)routes[0].gate->report(pass, std::vector{Outcome::unavailable("down")}, kNow);
+  HeldPass pass = take_pass(*routes[0].gate, 1, kNow);
+  report_to(*routes[0].gate, pass, std::vector{Outcome::unavailable("down")}, kNow);
   pass.reduce(0);
   options.drain = GENERATE(false, true);
   if (!options.drain) routes[0].transport = std::make_unique<SinkTransport>(sink);

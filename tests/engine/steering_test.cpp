@@ -4,6 +4,7 @@
 #include <future>
 
 #include "engine/runner_fixture.hpp"
+#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/forwarding_repository.hpp"
 
@@ -135,14 +136,14 @@ TEST_CASE_METHOD(Steered, "stop_now skips the shutdown deadline, and releases th
 
 TEST_CASE("try_now allows one probe despite the destination's Retry-After") {
   Gate gate;
-  Gate::Pass first = gate.admit(5, kNow);
-  (void)gate.report(first, std::vector{Outcome::unavailable("busy", 1h)}, kNow);
-  CHECK(gate.admit(5, kNow + 1min).events() == 0);
+  HeldPass first = take_pass(gate, 5, kNow);
+  report_to(gate, first, std::vector{Outcome::unavailable("busy", 1h)}, kNow);
+  CHECK(take_pass(gate, 5, kNow + 1min).events() == 0);
   gate.try_now(kNow + 1min);
   gate.set_paused(true);
-  CHECK(gate.admit(5, kNow + 1min).events() == 0);
+  CHECK(take_pass(gate, 5, kNow + 1min).events() == 0);
   gate.set_paused(false);
-  CHECK(gate.admit(5, kNow + 1min).events() == 1);
+  CHECK(take_pass(gate, 5, kNow + 1min).events() == 1);
 }
 
 }  // namespace

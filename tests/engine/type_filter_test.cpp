@@ -1,6 +1,7 @@
 // A gate that takes only some event types, and what it says of the others.
 
 #include "support/catch.hpp"
+#include "support/gate_driver.hpp"
 #include "waybill/gate.hpp"
 #include "waybill/manual_clock.hpp"
 
@@ -18,7 +19,7 @@ class TypedGate {
   /// Plays a claim that meets so many events of a type without a handler.
   void claim_after(Duration pause, int others) {
     now += pause;
-    const Gate::Pass pass = gate.admit(100, now);
+    const HeldPass pass = take_pass(gate, 100, now);
     REQUIRE(pass.endpoints()->takes_type("PAID"));
     while (others > 0 && !pass.endpoints()->takes_type("NEW")) --others;
     REQUIRE(others == 0);

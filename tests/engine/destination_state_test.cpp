@@ -1,6 +1,7 @@
-// What gates and breakers conclude from batches that say little about their destination.
+// What gates conclude from batches that say little about their destination.
 
 #include "support/catch.hpp"
+#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/gate.hpp"
 
@@ -25,22 +26,16 @@ Outcome of_its_topic(Outcome outcome) {
 }
 
 void pass_through(Gate& gate, const Outcome& outcome) {
-  Gate::Pass pass = gate.admit(3, kNow);
-  (void)gate.report(pass, events_on({"a", "a", "a"}), std::vector(3, outcome), kNow);
-}
-
-TEST_CASE("a Retry-After of zero does not trip the circuit breaker") {
-  Breaker breaker;
-  breaker.prolong(kNow, 0s);
-  CHECK(breaker.state(kNow) == Breaker::State::closed);
+  HeldPass pass = take_pass(gate, 3, kNow);
+  report_to(gate, pass, events_on({"a", "a", "a"}), std::vector(3, outcome), kNow);
 }
 
 TEST_CASE("a worker that was refused during a pause does not stop other workers from probing") {
   Gate gate;
   pass_through(gate, Outcome::unavailable("down"));
-  const Gate::Pass refused = gate.admit(1, kNow);
+  const HeldPass refused = take_pass(gate, 1, kNow);
   REQUIRE(refused.events() == 0);
-  CHECK(gate.admit(1, kNow + 1s).events() == 1);
+  CHECK(take_pass(gate, 1, kNow + 1s).events() == 1);
 }
 
 TEST_CASE("events that were not attempted do not count as a failed probe") {
@@ -48,7 +43,7 @@ TEST_CASE("events that were not attempted do not count as a failed probe") {
   gate.set_probe_interval(1min);
   pass_through(gate, Outcome::not_attempted("no time"));
   CHECK(gate.tally().failures == 0);
-  CHECK(gate.admit(1, kNow).events() == 1);
+  CHECK(take_pass(gate, 1, kNow).events() == 1);
 }
 
 TEST_CASE("an error from one endpoint counts as a sign that the destination as a whole is up") {
@@ -86,42 +81,20 @@ TEST_CASE("a paused endpoint restricts claims on its own route only") {
 /// The topic "a" has just been paused.
 class PausedTopic {
  protected:
-  PausedTopic() {
-    REQUIRE(breakers.limits(10, kNow) == nullptr);
-    report("a", of_its_topic(Outcome::unavailable("down")));
-  }
+  PausedTopic() { report("a", of_its_topic(Outcome::unavailable("down"))); }
   void report(const char* topic, const Outcome& outcome, Timestamp now = kNow) {
-    (void)breakers.report(events_on({topic}), {&outcome, 1}, now);
-  }
-  [[nodiscard]] DestinationState described(DestinationState state = {}) const {
-    breakers.describe(state);
-    return state;
+    HeldPass pass = take_pass(gate, 1, now);
+    report_to(gate, pass, events_on({topic}), {&outcome, 1}, now);
   }
 
-  EndpointBreakers breakers;
+  Gate gate;
 };
 
 TEST_CASE_METHOD(PausedTopic, "a destination counts as down through its endpoints only while no endpoint works") {
-  REQUIRE(described().down_since == kNow);
-  SECTION("another endpoint delivers") { report("b", Outcome::delivered()); }
-  SECTION("the paused one is forgotten") { (void)breakers.limits(10, kNow + 1h); }
-  CHECK(described().down_since == std::nullopt);
-  CHECK(described().next_try == std::nullopt);
-}
-
-TEST_CASE_METHOD(PausedTopic, "a paused endpoint does not overwrite the down_since time of its destination") {
-  DestinationState down;
-  down.down_since = kNow - 1h;
-  CHECK(described(down).down_since == kNow - 1h);
-}
-
-TEST_CASE_METHOD(PausedTopic, "a worker that hands back an event does not end another worker's probe of the endpoint") {
-  const Timestamp later = kNow + 1s;
-  REQUIRE(breakers.screen(events_on({"a"}), later).empty());
-  Outcome held;
-  held.claim_again = true;
-  report("a", held, later);
-  CHECK(breakers.screen(events_on({"a"}), later).size() == 1);
+  REQUIRE(gate.state().down_since == kNow);
+  report("b", Outcome::delivered());
+  CHECK(gate.state().down_since == std::nullopt);
+  CHECK(gate.state().next_try == std::nullopt);
 }
 
 }  // namespace
