@@ -12,7 +12,6 @@ waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope
 waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher
   flow_control flow_limits gate lease outage_note outage_watch outcome_settler partition_lease rate_limit relay
   route_window throttle type_filter window window_invariants)
-waybill_sources_in(waybill_core src/compat breaker endpoint_breakers gate_views)
 waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
   runner_registration
   stop_on_signals subscription_runner connection_pool shared_connections)
@@ -44,7 +43,7 @@ waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures
   verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry /url /error /lease change_log
-  compat/ connection_pool late_retention subscription_deliveries handover age_limit)
+  connection_pool late_retention subscription_deliveries handover age_limit)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp

@@ -31,7 +31,7 @@ class WithEndpoints {
     return described;
   }
 
-  const FlowSettings settings{{}, {true, true, false, true}};
+  const FlowSettings settings{{}, {true, true, true}};
   DestinationFlow flow;
 
  private:

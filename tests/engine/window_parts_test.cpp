@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 class BareWindow {
  protected:
   BareWindow() {
-    route.gate->set_probing({true, true, false, true});
+    route.gate->set_probing({true, true, true});
     throttle.set_time_at_stopwatch_zero(kNow);
     window.set_slots(4);
   }

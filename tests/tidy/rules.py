@@ -60,7 +60,7 @@ MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
 # The folders of core/src, from the bottom. One may include those of its own layer and of those below.
-LAYERS = (("codec", "driver_urls"), ("relay", "process", "compat"), ("subscriptions", "write_once"),
+LAYERS = (("codec", "driver_urls"), ("relay", "process"), ("subscriptions", "write_once"),
           ("control", "admin"), ("rules", "reconcile"), ("runner",), ("service",))
 # Users implement and wrap this interface. A new ability of stores goes into an interface of its own, as IStoreCare.
 REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 42

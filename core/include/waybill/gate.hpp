@@ -20,7 +20,6 @@
 
 namespace waybill {
 
-class DoubtfulFailures;
 class LockedGate;
 
 /// Lets so many events through to a destination as its flow control and its rate allow. All workers of a route share
@@ -61,7 +60,7 @@ class Gate {
   enum class Attempts { as_before, first_failure, failing, recovered };
   struct Report {
     News destination{News::none};
-    EndpointBreakers::News endpoints;
+    EndpointChanges endpoints;
     Attempts attempts{Attempts::as_before};
   };
 
@@ -77,18 +76,6 @@ class Gate {
   explicit Gate(BreakerOptions breaker = {}, RateLimit rate = {});
   /// Another gate to the same destination, for another store: it has this one's state and rate, and is paused apart.
   [[nodiscard]] std::shared_ptr<Gate> with_own_pause() const;
-
-  /// For at most `most` events; for none while the destination is paused, is down, is being tried by another worker, or
-  /// has had all that its rate allows.
-  [[nodiscard]] Pass admit(std::size_t most, Timestamp now);
-  /// Tells the gate what became of the events; those not attempted use up nothing. News are `down` with each failed
-  /// trial. The events of one pass may be reported in parts.
-  Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now);
-  /// The same with one weight for each event. Otherwise all failures have their full weight.
-  Report report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes,
-                std::span<const FailureWeight> weights, Timestamp now);
-  /// The same for a destination with one endpoint.
-  News report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
 
   /// For an event that may crash the relay: the next few passes are for one event, and one worker at a time. Returns
   /// whether this pass has the gate to itself.
@@ -112,33 +99,20 @@ class Gate {
   /// A destination that is down, and each such endpoint, may be probed now.
   void try_now(Timestamp now);
 
-  /// When admit() may have more to give; `now`: at once, or it is paused and time changes nothing.
+  /// When the gate may admit more; `now`: at once, or it is paused and time changes nothing.
   [[nodiscard]] Timestamp next_time(Timestamp now);
   [[nodiscard]] DestinationState state() const;
   /// As a whole, whatever its endpoints are; also while it has a probe interval.
   [[nodiscard]] bool is_down() const;
   /// Returns false while the destination is in trouble and no probe is due, so that other relays should get its events.
   [[nodiscard]] bool may_deliver(Timestamp now);
-  /// Returns when the destination, and the event's endpoint, may be probed.
-  [[nodiscard]] Timestamp next_time_for(const Event& event, Timestamp now);
 
   /// Like a pause, it holds for this gate alone.
   void set_probing(Probing probing);
   [[nodiscard]] Probing probing() const;
-  /// Returns a breaker in the state of the event's endpoint, if the outcome names one, or of the whole destination.
-  [[nodiscard]] Breaker breaker_for(const Event& event, const Outcome& outcome) const;
   /// Returns whether the whole destination is failing.
   [[nodiscard]] bool is_failing() const;
-  /// Shows each breaker that has a run of failures. `visit` must not use the gate.
-  void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
-  void adopt_run(const FailureUnit& unit, const FailureRun& run);
-  void end_run(const FailureUnit& unit);
-  /// The relay does not use it. It stays so that released programs compile.
-  [[nodiscard]] DoubtfulFailures& doubts() const noexcept;
-
-  // As in EndpointBreakers.
-  [[nodiscard]] std::vector<std::size_t> screen(std::span<const Event> events, Timestamp now);
-  [[nodiscard]] bool remembers(const Event& event) const;
+  /// Returns when a claim may next find events that the gate holds back now, or nullopt if it holds none back.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
 
  private:

@@ -80,8 +80,7 @@ FlowControl* DestinationFlow::find_or_add(const FailureUnit& unit) {
 // endpoint is not held against the whole: if the endpoint has answered, that even shows that the host is up. If it was
 // silent (Outcome::maybe_all), the whole gets an ambiguous failure once enough endpoints have begun to fail.
 void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
-                                     std::size_t load, SequencedTime now, const FlowSettings& settings,
-                                     std::optional<FailureWeight> weight) {
+                                     std::size_t load, SequencedTime now, const FlowSettings& settings) {
   const bool is_delivered = outcome.kind == Outcome::Kind::delivered;
   const bool is_unavailable = outcome.kind == Outcome::Kind::unavailable;
   const EndpointFields named =
@@ -99,7 +98,7 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
     const bool was_down = entry.flow.down_since().has_value();
     is_new_trouble = !entry.flow.has_last_attempt_failed();
     entry.flow.record_outcome(event, outcome, {tried.started_at, load, tried.sender_slots, tried.supports_pacing}, now,
-                              settings, weight);
+                              settings);
     is_new_trouble = is_new_trouble && entry.flow.has_last_attempt_failed();
     entry.last_outcome_at = now.time;
     if (!is_delivered) entry.last_error = outcome.reason;
@@ -115,8 +114,7 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
   if (!is_unavailable) unavailable_since_.reset();
 
   if (!is_unavailable || !named.any())
-    return whole_destination_.record_outcome(event, outcome, tried, now, settings_for_whole_destination(settings),
-                                             weight);
+    return whole_destination_.record_outcome(event, outcome, tried, now, settings_for_whole_destination(settings));
   whole_destination_.note_not_sent(tried);
   if (!outcome.maybe_all) return whole_destination_.note_answer(tried, now);
   // An endpoint that is known to be unreachable is not held against the whole destination again. Its event keeps its
@@ -124,7 +122,7 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
   if (newly_failing_endpoints_ < kMinFailingEndpointsForOutage || !(is_new_trouble || outcome.in_doubt)) return;
   Outcome silence = Outcome::unavailable({});
   silence.in_doubt = true;
-  whole_destination_.record_outcome(event, silence, tried, now, settings, weight);
+  whole_destination_.record_outcome(event, silence, tried, now, settings);
 }
 
 // While only a few endpoints fail, their own FlowControl holds back their retries, and the whole must not hold back
@@ -229,7 +227,7 @@ PausedEndpoint DestinationFlow::as_paused_endpoint(const EndpointStates::value_t
 
 // An endpoint is reported as failing only with the probing flags that a preset turns on (see flow_control.hpp).
 // Otherwise only the whole destination can be.
-void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSettings& settings) {
+void DestinationFlow::report_changes(EndpointChanges& news, const FlowSettings& settings) {
   for (auto* const one : unhealthy_endpoints_) {
     EndpointState& entry = one->second;
     const bool is_down = entry.flow.down_since().has_value();

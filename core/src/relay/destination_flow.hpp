@@ -47,7 +47,7 @@ class DestinationFlow {
 
   /// Records one outcome. `load` is the number of deliveries that were under way to the event's endpoint when it began.
   void record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
-                      SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight = {});
+                      SequencedTime now, const FlowSettings& settings);
   void note_claim(Timestamp now, const FlowSettings& settings);
   void try_now(Timestamp now);
 
@@ -66,7 +66,7 @@ class DestinationFlow {
   [[nodiscard]] std::optional<Timestamp> next_useful_claim_time(Timestamp now, const FlowSettings& settings) const;
 
   /// Adds to `news` the endpoints that have gone down, begun to fail or recovered since the last call.
-  void report_changes(EndpointBreakers::News& news, const FlowSettings& settings);
+  void report_changes(EndpointChanges& news, const FlowSettings& settings);
   void describe(DestinationState& state, const FlowSettings& settings) const;
   /// Calls `visit` for the whole destination, and for each endpoint in `unhealthy_endpoints_`.
   void for_each_flow_control(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const;

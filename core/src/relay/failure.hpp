@@ -45,9 +45,4 @@ inline constexpr std::string_view kFiveAttemptRetryPolicy = "10s,10m,6h,3d";
   return outcome.kind == Outcome::Kind::not_attempted && !outcome.retry_after;
 }
 
-/// Returns whether a gate has kept the event from its endpoint after the claim.
-[[nodiscard]] inline bool is_withheld_by_gate(const Outcome& outcome) noexcept {
-  return is_untried(outcome) && outcome.claim_again;
-}
-
 }  // namespace waybill

@@ -106,7 +106,7 @@ void FlowControl::note_not_sent(const DeliveryStart& tried) noexcept {
 }
 
 void FlowControl::record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
-                                 SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
+                                 SequencedTime now, const FlowSettings& settings) {
   note_not_sent(tried);
   sender_slots_ = tried.sender_slots;
   if (outcome.kind == Kind::unavailable) {
@@ -122,7 +122,7 @@ void FlowControl::record_outcome(const Event& event, const Outcome& outcome, con
   if (outcome.kind == Kind::delivered)
     note_delivery(event, tried, now, settings);
   else
-    note_failure(event, outcome, tried, now, settings, weight);
+    note_failure(event, outcome, tried, now, settings);
 }
 
 void FlowControl::note_answer(const DeliveryStart& tried, SequencedTime now) noexcept {
@@ -161,7 +161,7 @@ void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, 
 }
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
-                               SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
+                               SequencedTime now, const FlowSettings& settings) {
   const Duration took = now.time - tried.started_at.time;
   const bool is_event_specific =
       is_ambiguous_failure(outcome) &&
@@ -185,7 +185,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   }
   const bool has_error_changed = track_lasting_error(event, outcome);
   if (has_error_changed) next_retry_round_ = now.time;
-  if (!weight) weight = failure_weight_of(event, outcome, settings);
+  const FailureWeight weight = failure_weight_of(event, outcome, settings);
   // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
   if (last_delivery_.sequence_number > tried.started_at.sequence_number || weight == FailureWeight::none) return;
 
@@ -196,7 +196,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
       weight == FailureWeight::full)
     count_ambiguous_failure(event, outcome, tried, now, settings);
   if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !down_since_))
-    extend_failure_run(event, outcome, *weight, now.time);
+    extend_failure_run(event, outcome, weight, now.time);
   if (!has_error_changed) next_retry_round_ = now.time + next_pause_length(now.time, settings);
 }
 

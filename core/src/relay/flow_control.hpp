@@ -60,6 +60,7 @@
 #include <unordered_map>
 
 #include "flow_constants.hpp"
+#include "waybill/destination_condition.hpp"
 #include "waybill/endpoint_breakers.hpp"
 #include "waybill/retry_policy.hpp"
 
@@ -143,9 +144,9 @@ class FlowControl {
   void note_delivery_start(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
   /// Records that the event was not sent after all. If it was the probe, another event may take its place.
   void note_not_sent(const DeliveryStart& tried) noexcept;
-  /// Records the outcome of an event that was sent. By default, `weight` follows from the event's earlier failures.
+  /// Records the outcome of an event that was sent.
   void record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
-                      const FlowSettings& settings, std::optional<FailureWeight> weight = {});
+                      const FlowSettings& settings);
   /// Records that the receiver has answered, which ends a pause. It is also called on the whole destination when one of
   /// its endpoints has answered with a refusal.
   void note_answer(const DeliveryStart& tried, SequencedTime now) noexcept;
@@ -237,7 +238,7 @@ class FlowControl {
 
   void note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now, const FlowSettings& settings);
   void note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
-                    const FlowSettings& settings, std::optional<FailureWeight> weight);
+                    const FlowSettings& settings);
   /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
   /// has failed in this way before, and other events were delivered in between. `is_slow` says that the failure took
   /// long, which defers the event at once (see RefusedEvent).

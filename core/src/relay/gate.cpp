@@ -1,6 +1,6 @@
 // Implements Gate, which decides how many events a worker may claim for a destination, from its flow control, its rate
 // limit and its pauses. A worker gets that number as a Gate::Pass, and reports the outcomes afterwards. gate_state.hpp
-// has the state and explains LockedGate. Methods that the relay itself does not use are in compat/gate_views.cpp.
+// has the state and explains LockedGate.
 //
 // A LockedGate holds the gate's mutex, and works in the flow control's own time, which never goes back.
 // whole_destination() is the flow control of the whole destination. `shared_` is common to all stores that deliver
@@ -121,7 +121,6 @@ Gate::Report LockedGate::account_outcomes(Gate::Pass& pass, std::span<const Outc
   if (tried > 0)
     gate_.own_->was_last_batch_refused =
         whole_destination().is_probing() && std::any_of(outcomes.begin(), outcomes.end(), is_whole_destination_outage);
-  report.endpoints.answered = tried > 0 && !is_down;
   flow().report_changes(report.endpoints, settings_);
   report.attempts = count_attempts(outcomes, now);
   add_to_tally(outcomes, now);

@@ -82,8 +82,10 @@ class LockedGate {
                                           shared_.last_sequenced_time.sequence_number + 1};
   }
 
-  /// These three work like the methods of Gate with the same names, but take the flow control's time.
+  /// Returns a pass for at most `most` events. It is for none while the destination is paused, is down, is being tried
+  /// by another worker, or has had all that its rate allows. `now` is the flow control's time.
   [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
+  /// These two work like Gate::isolate() and Gate::next_time(), but take the flow control's time.
   [[nodiscard]] bool isolate(Gate::Pass& pass, Timestamp now);
   [[nodiscard]] Timestamp next_admission_time(Timestamp now);
   [[nodiscard]] bool is_isolating() const noexcept { return shared_.single_event_passes_left > 0; }
