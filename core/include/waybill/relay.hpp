@@ -46,9 +46,6 @@ struct RelayOptions {
   std::vector<std::string> critical;  ///< event-type globs: never cancelled automatically, whatever cancel_dead says
   std::function<void()> on_claim{};   ///< called when a claim has brought events, once they are in in_flight()
   std::function<Partitions()> partitions{};  ///< asked before each claim; empty: all
-  using Half = std::function<void()>;
-  /// It is not called. To settle and claim during deliveries, set `on_work`.
-  std::function<void(const Half& deliver, const Half& exchange)> side_by_side{};
   /// Time since any moment, for deliveries that can't ask the store. Must be thread-safe.
   std::function<Duration()> stopwatch{};
   /// Gets a line for each outcome that is put off because its row is locked, before the next batch is delivered. Must
@@ -71,8 +68,6 @@ struct RelayOptions {
   Duration record_within{std::chrono::milliseconds{250}};
   /// Pauses are in proportion to a destination's trouble, and a refusal that may be one event's holds up no other.
   bool probes_in_proportion{false};
-  /// It has no effect, and stays so that released programs compile: a new event is always tried at once.
-  bool drains{false};
   /// While it returns false, nothing is claimed and no delivery begins. Must be quick and thread-safe.
   std::function<bool()> may_deliver{};
   /// An event is dead at once if Outcome::is_unreadable, because no other version of the program runs beside this one.

@@ -45,8 +45,4 @@ void check_confined(const TransportRegistry& registry, std::string_view url, con
 [[nodiscard]] std::unique_ptr<ITransport> open_confined(const TransportRegistry& registry, std::string_view url,
                                                         const AllowedDestinations& allowed, OpenContext context);
 
-/// These are the same two functions under the usual term.
-inline constexpr auto& check_allow_listed = check_confined;
-inline constexpr auto& open_allow_listed = open_confined;
-
 }  // namespace waybill
