@@ -80,7 +80,7 @@ export async function writeOnce(context) {
   const store = "sqlite:once.db";
   const waybill = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
   waybill(["init"]);
-  const relays = [["usual"], ["once", "--write-once"]].map(([owner, ...flags]) => {
+  const relays = [["usual"], ["once", "--write-once", "--order", "aggregate"]].map(([owner, ...flags]) => {
     const words = ["relay", "--store", store, "--owner", owner, "--to", "other=exec:true", ...flags];
     const child = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
     context.after(() => child.kill("SIGKILL"));
@@ -90,11 +90,8 @@ export async function writeOnce(context) {
   await server.start();
   context.after(() => server.stop());
   const page = await open("", { server });
-  // Only relays of earlier releases conflict, and they lack a member of this list.
   while (JSON.parse(waybill(["who", "--json"])).relays.length < 2) await setTimeout(50);
-  const dateBack = "UPDATE waybill_note SET value = replace(value, 'partition_owner', 'unknown')";
-  run("sqlite3", ["-cmd", ".timeout 20000", "once.db", dateBack]);
-  await see(page, ".problems li", /The relays .*once.* may deliver events twice/);
+  await see(page, ".problems li", /The relays .*once.* may deliver events out of order/);
   await picture(page, "conflict");
   await page.getByRole("link", { name: "Relays", exact: true }).click();
   await see(page, ".relays tr", /once.*write-once/);

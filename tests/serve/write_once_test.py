@@ -52,7 +52,7 @@ class Relays(WriteOnceTest):
         return {one["owner"]: one["write_once"] for one in self.world.lines("who")[0]["relays"]}
 
     def warnings(self, owner):
-        return [line for line in (self.world.folder / owner).read_text().splitlines() if "events twice" in line]
+        return [line for line in (self.world.folder / owner).read_text().splitlines() if "may deliver events" in line]
 
     def test_write_once_can_be_set_by_flag_file_or_variable_and_compatible_relays_get_no_warning(self):
         (self.world.folder / "a.toml").write_text("[relay]\nwrite-once = true\n")
@@ -67,11 +67,6 @@ class Relays(WriteOnceTest):
             stop(relay)
             self.assertEqual(self.warnings(owner), [])
 
-    def date_back(self):
-        """Makes the listed relays look like those of an earlier release, which yield to nobody."""
-        with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as database, database:
-            database.execute("UPDATE waybill_note SET value = replace(value, 'partition_owner', 'unknown')")
-
     def test_relays_with_and_without_write_once_repeat_nothing_and_get_no_warning(self):
         self.start("once", "order.*", "--write-once", "--batch", "10")
         self.world.put([event(number, topic="order.paid") for number in range(100)])
@@ -81,21 +76,18 @@ class Relays(WriteOnceTest):
         self.assertEqual((self.problems(), self.warnings("once"), self.warnings("usual")), ([], [], []))
         self.assertEqual(len((self.world.folder / "sent").read_text().splitlines()), 200)
 
-    def test_a_write_once_conflict_with_an_older_relay_is_logged_once_and_shown_by_stats_check_and_doctor(self):
-        usual = self.start("usual", "*.paid")
-        self.date_back()
-        once = self.start("once", "order.*", "--write-once")
+    def test_a_conflict_of_order_is_logged_once_and_shown_by_stats_check_and_doctor(self):
+        usual = self.start("usual", "order.*")
+        once = self.start("once", "order.*", "--write-once", "--order", "aggregate")
         eventually(lambda: self.warnings("once"))
         self.assertEqual(self.problems(), [("relay_conflict", "usual, once")])
-        told = "may deliver events twice: only once has --write-once"
+        told = "may deliver events out of order: only once has --order aggregate"
+        self.assertIn(told, self.say("stats"))
         self.assertIn(told, self.say("check"))
         self.assertIn(told, self.say("doctor"))
         self.assertIn(told, self.say("doctor", "--strict", status=1))
         stop(usual)
         self.assertEqual(self.problems(), [])
-        self.date_back()
-        self.start("other", "order.p?id", "--write-once")
-        self.assertIn("their route patterns differ and overlap", self.say("stats"))
         stop(once)
         self.assertEqual(sum(told in line for line in self.warnings("once")), 1)
 

@@ -98,12 +98,12 @@ TEST_CASE_METHOD(Checking, "a minute of source lag is reported as a problem, unl
   CHECK(problems() == Texts{"a relay is gone without signing off: relay-a"});
 }
 
-TEST_CASE_METHOD(Checking, "two relays are reported as a conflict only if they could deliver an event twice") {
-  list_relay("a", "order.*");
-  list_relay("b", "invoice.*");
+TEST_CASE_METHOD(Checking, "two relays that differ in order are reported as a conflict only if they share events") {
+  list_relay("a", "order.*", R"(,"order":"aggregate")");
+  list_relay("b", "invoice.*", R"(,"order":"none")");
   CHECK(problems().empty());
-  list_relay("c", "invoice.paid", R"(,"write_once":true)");
-  CHECK(problems() == Texts{"the relays b and c may deliver events twice: only c has --write-once"});
+  list_relay("c", "invoice.paid", R"(,"order":"aggregate")");
+  CHECK(problems() == Texts{"the relays b and c may deliver events out of order: only c has --order aggregate"});
 }
 
 TEST_CASE_METHOD(Checking, "an account that may read only the events is shown no subscriptions and no losses") {

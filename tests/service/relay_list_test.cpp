@@ -14,29 +14,30 @@ ListedRelay relay_with(const std::string& owner, const std::string& pattern, boo
 
 }  // namespace
 
-TEST_CASE("relays with overlapping routes conflict unless their write-once settings are compatible") {
+TEST_CASE("relays with overlapping routes are rivals unless their write-once settings are compatible") {
   struct Pair {
     const char* first;
     bool first_writes_once;
     const char* second;
     bool second_writes_once;
-    std::string conflict;
+    bool are_rivals;
   };
-  const std::string both = "the relays a and b may deliver events twice: ";
   const Pair pairs[] = {
-      {"order.*", false, "*.paid", false, ""},
-      {"order.*", true, "order.*", true, ""},
-      {"order.*", true, "invoice.*", false, ""},
-      {"MQ:*", true, "HTTP:*", false, ""},
-      {"", true, "*", false, ""},
-      {"*", true, "", false, ""},
-      {"order.*", false, "order.*", true, both + "only b has --write-once"},
-      {"order.*", true, "*.paid", true, both + "both have --write-once, but their route patterns differ and overlap"},
+      {"order.*", false, "*.paid", false, false},
+      {"order.*", true, "order.*", true, false},
+      {"order.*", true, "invoice.*", false, false},
+      {"MQ:*", true, "HTTP:*", false, false},
+      {"", true, "*", false, false},
+      {"*", true, "", false, false},
+      {"order.*", false, "order.*", true, true},
+      {"order.*", true, "*.paid", true, true},
   };
   for (const Pair& pair : pairs) {
     CAPTURE(pair.first, pair.second);
-    CHECK(conflict_between(relay_with("a", pair.first, pair.first_writes_once),
-                           relay_with("b", pair.second, pair.second_writes_once)) == pair.conflict);
+    const ListedRelay first = relay_with("a", pair.first, pair.first_writes_once);
+    const ListedRelay second = relay_with("b", pair.second, pair.second_writes_once);
+    CHECK(are_rivals(first, second) == pair.are_rivals);
+    CHECK(conflict_between(first, second).empty());
   }
 }
 
@@ -103,17 +104,17 @@ TEST_CASE_METHOD(WatchedStore,
 TEST_CASE_METHOD(ServiceFixture, "a relay warns once of each running relay that it conflicts with") {
   const TempDir folder;
   traits.file = folder.path();  // A relay on a file reads the list again at its first look.
-  const std::string writes_once = R"(,"write_once":true)";
-  list_relay("lost", "*", writes_once);
+  const std::string keeps_order = R"(,"order":"aggregate")";
+  list_relay("lost", "*", keeps_order);
   clock->advance(50s);
   list_relay("harmless", "*");
-  list_relay("rival", "*", writes_once);
+  list_relay("ordered", "*", keeps_order);
   calls.once("write relays", [this] { clock->advance(20s); });  // The first is lost just after this one has joined.
   RelayService service(options, connectors);
   start_and_settle(service);
   stop_and_wait(service);
-  CHECK(log.count(kCureForConflict) == 1);
-  CHECK(log.count("only rival has --write-once") == 1);
+  CHECK(log.count("makes all relays keep the order") == 1);
+  CHECK(log.count("only ordered has --order aggregate") == 1);
 }
 
 TEST_CASE_METHOD(ServiceFixture, "a relay whose route pattern is not valid UTF-8 reports no conflict with itself") {
@@ -121,7 +122,7 @@ TEST_CASE_METHOD(ServiceFixture, "a relay whose route pattern is not valid UTF-8
   served().routes = {{RoutePattern::parse("*\xE9*"), "test:"}};
   RelayService service(options, connectors);
   service.open();
-  CHECK(log.count(kCureForConflict) == 0);
+  CHECK(log.count("the relays ") == 0);
 }
 
 TEST_CASE_METHOD(ServiceFixture,

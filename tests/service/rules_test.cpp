@@ -235,13 +235,6 @@ TEST_CASE_METHOD(Ruled, "relays get a warning when their order settings differ o
   CHECK(log.count("out of order: only other has --order aggregate") == int{!is_same});
 }
 
-TEST_CASE_METHOD(Ruled, "doctor names a relay that is too old to read the store's order") {
-  list_relay("old", "*");
-  CHECK(rule_findings(*plain).size() == 1);
-  change({{"preset", "production"}});
-  CHECK(contains(rule_findings(*plain).at(1).detail, "the relay old is of an earlier release"));
-}
-
 TEST_CASE_METHOD(Ruled, "the batch size adapts to about a second's work, within the range of the store's rule") {
   change({{"batch", "10..60"}});
   const auto sizes = batches_of_a_drain(310, [](std::size_t batch) { return batch <= 2 ? Duration{1ms} : 2s; });

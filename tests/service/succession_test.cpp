@@ -122,7 +122,7 @@ TEST_CASE_METHOD(Succession, "a relay that starts beside a write-once relay repe
   stop_and_wait(second);
   CHECK(delivered.count() == 20);
   CHECK(log.count("claims events as usual while second runs") == 1);
-  CHECK(log.count("may deliver events twice") == 0);
+  CHECK(log.count("may deliver events") == 0);
 }
 
 TEST_CASE_METHOD(Succession, "a write-once relay does not wait for the partitions of a normal relay") {

@@ -82,7 +82,7 @@ class AdviceWriter {
       case suspect:
         return advice_for_suspect_destination();
       case relay_conflict:
-        return problem_.advice.empty() ? kCureForConflict : problem_.advice;
+        return problem_.advice;
       case down:
         return advice_for_outage();
       case failing:

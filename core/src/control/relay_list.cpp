@@ -264,11 +264,8 @@ bool differ_in_order(const ListedRelay& one, const ListedRelay& other) {
 
 }  // namespace
 
-// Relays of earlier releases record neither `partition_owner` nor their group, so only their patterns are compared.
 bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
-  const bool is_either_older = one.partition_owner.empty() || other.partition_owner.empty();
-  const bool share_partitions = one.write_once && other.write_once &&
-                                (is_either_older || one.partition_group == other.partition_group) &&
+  const bool share_partitions = one.write_once && other.write_once && one.partition_group == other.partition_group &&
                                 have_same_patterns(one, other);
   return (one.write_once || other.write_once) && !share_partitions && routes_overlap(one, other);
 }
@@ -280,20 +277,14 @@ std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
   if (differ_in_order(one, other))
     return "the relays " + one.owner + " and " + other.owner + " may deliver events out of order: only " +
            (one.ordering == Ordering::aggregate ? one : other).owner + " has --order aggregate";
-  // Rivals are a conflict only if one is of an earlier release, which records no `partition_owner` and never yields.
-  if ((!one.partition_owner.empty() && !other.partition_owner.empty()) || !are_rivals(one, other)) return {};
-  const std::string text = "the relays " + one.owner + " and " + other.owner + " may deliver events twice: ";
-  if (one.write_once != other.write_once)
-    return text + "only " + (one.write_once ? one : other).owner + " has --write-once";
-  return text + "both have --write-once, but their route patterns differ and overlap";
+  return {};
 }
 
 const char* cure_for_conflict(const ListedRelay& one, const ListedRelay& other) {
   if (!describe_diverging_routes(one, other).empty())
     return "if each destination needs all events, use `waybill subscriptions add`; if one replaces the other, stop the "
            "old relay; if they are one and the same, give both routes the same name";
-  return differ_in_order(one, other) ? "`waybill rules order=aggregate` makes all relays keep the order"
-                                     : kCureForConflict;
+  return "`waybill rules order=aggregate` makes all relays keep the order";
 }
 
 std::uint64_t ListedRelay::workers() const {

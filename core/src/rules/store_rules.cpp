@@ -17,7 +17,6 @@
 #include "utf8.hpp"
 #include "waybill/detail/background_maintenance.hpp"
 #include "waybill/detail/notes.hpp"
-#include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
@@ -273,12 +272,6 @@ std::vector<Finding> rule_findings(IEventRepository& store) {
       findings.push_back({Level::warning, "rules",
                           "this release can't read the rule " + printable_line(name + "=" + rule.value),
                           "upgrade waybill, or remove the rule with `waybill rules " + shell_word(name) + "=`"});
-  if (rules.value("order") != "aggregate") return findings;
-  for (const ListedRelay& relay : listed_relays(store))
-    if (relay.delivers() && !relay.ordering)
-      findings.push_back({Level::warning, "rules",
-                          "the relay " + relay.owner + " is of an earlier release, and does not read the rules",
-                          "upgrade it; until then it needs --order aggregate, or it lets events overtake each other"});
   return findings;
 }
 

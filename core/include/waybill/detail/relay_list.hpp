@@ -48,10 +48,10 @@ struct ListedRelay {
   Timestamp seen{};
   bool running{false};  ///< False if it ended without deregistering. It stays listed until another one starts.
   bool is_dead{false};  ///< Its process is known to have ended, and not merely silent.
-  /// Where and under which name it would hold partitions. Relays of earlier releases say neither, and yield to nobody.
+  /// Where and under which name it would hold partitions.
   std::string partition_group{};
   std::string partition_owner{};
-  std::optional<Ordering> ordering{};  ///< Relays of earlier releases don't record it.
+  std::optional<Ordering> ordering{};  ///< An entry that an earlier release has left may lack it.
   std::string store_error{};           ///< The store keeps answering its rounds of delivery with this error.
 
   [[nodiscard]] std::uint64_t workers() const;
@@ -82,13 +82,9 @@ struct RelayList {
 /// Returns whether the relays conflict ("are rivals"): they take the same events, and one would do so without claims
 /// that the other could see, so both might deliver an event.
 [[nodiscard]] bool are_rivals(const ListedRelay& one, const ListedRelay& other);
-/// Returns why the two relays may send an event to different destinations, break its order, or both deliver it, when
-/// they run side by side. Returns an empty text if they can't.
+/// Returns why the two relays may send an event to different destinations or break its order when they run side by
+/// side. Returns an empty text if they can't. Rivals need no warning, since the write-once one claims as usual.
 [[nodiscard]] std::string conflict_between(const ListedRelay& one, const ListedRelay& other);
-/// Says what to do about relays that may both deliver an event.
-inline constexpr const char* kCureForConflict =
-    "upgrade the older relay; until then give both --write-once and the same route patterns in the same order, or "
-    "neither the flag";
 /// Says what to do about the conflict between these two.
 [[nodiscard]] const char* cure_for_conflict(const ListedRelay& one, const ListedRelay& other);
 

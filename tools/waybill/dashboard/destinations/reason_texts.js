@@ -84,7 +84,7 @@ export const kReasonTexts = {
   cure_relay_conflict: [
     "{cure}",
     "处理相同事件的 relay 应使用相同的目的地（若每个目的地都需要全部事件，请使用订阅）和相同的 --order" +
-      "（可用 `waybill rules order=aggregate` 统一），并且全部使用 --write-once 且路由模式及顺序相同，或者全部不使用。",
+      "（可用 `waybill rules order=aggregate` 统一）。",
   ],
   cure_down: ["{cure}", "{advice}。运行中的 relay 会持续重试。{command}"],
   cure_failing: ["{cure}", "{advice}。修复后请重试失败的事件。{command}"],
