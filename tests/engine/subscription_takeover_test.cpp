@@ -62,8 +62,7 @@ TEST_CASE_METHOD(Subscribing,
   CHECK(destination->delivered == Names{"first", "second"});
 }
 
-// Relays of earlier releases know one lease for a subscription, in these members of its state.
-TEST_CASE_METHOD(Subscribing, "a relay keeps away from a subscription that an earlier release has leased") {
+TEST_CASE_METHOD(Subscribing, "a stored lease without a version holds its deliveries until it expires") {
   subscribe({.name = "a"});
   append({"taken", "free"});
   subscriptions.update();
@@ -72,17 +71,17 @@ TEST_CASE_METHOD(Subscribing, "a relay keeps away from a subscription that an ea
                             R"(,"lease_end":)" + micros(clock->now() + 30s) + "}";
   tables.write([&] { tables.set_state(1, state, false); });
   (void)drain();
-  REQUIRE(subscriptions.cancel("a", numbered("taken")) == 1);  // This saves the state anew.
   wait(29s);
   (void)drain();
-  CHECK(destination->delivered.empty());
+  CHECK(destination->delivered == Names{"free"});
   wait(1s);
   (void)drain();
-  CHECK(destination->delivered == Names{"free"});
+  wait(1h);  // The lost lease has cost the delivery an attempt.
+  (void)drain();
+  CHECK(destination->delivered == Names{"free", "taken"});
 }
 
-TEST_CASE_METHOD(Subscribing,
-                 "an earlier release sees a subscription as leased for as long as any relay's lease holds") {
+TEST_CASE_METHOD(Subscribing, "of several relays with a lease, the one whose lease ends first is shown") {
   subscribe({.name = "a"});
   std::vector<std::unique_ptr<SubscriptionRelay>> relays;
   for (const char* name : {"first", "last", "quick"}) {
@@ -93,9 +92,6 @@ TEST_CASE_METHOD(Subscribing,
     wait(1s);
   }
   (void)relays.back()->finish();
-  std::string state;
-  tables.read([&] { state = tables.state(1).value(); });
-  CHECK(state.find(R"("owner":"last")") != std::string::npos);
   CHECK(first_stats().served_by == "first");
 }
 

@@ -151,7 +151,6 @@ void explain_for_subscription(StoreInspector& inspector, Event event, const Deli
     explainer.add(Problem{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
   explainer.explain_outage();
   if (const subscribed::BatchLease& lease = condition.lease;
-      lease.covers_whole_subscription ||
       std::find(lease.event_ids.begin(), lease.event_ids.end(), event.id) != lease.event_ids.end())
     explainer.add(inspector.stale_lease_problem_of(condition));
   condition.stats.oldest = event.create_time;

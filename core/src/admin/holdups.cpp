@@ -366,8 +366,7 @@ void StoreInspector::add_blockage_problems(const subscribed::SubscriptionHealth&
     return problems.emplace_back(std::move(problem));
   };
   if (std::optional<Problem> lease = stale_lease_problem_of(subscription))
-    add(*std::move(lease),
-        subscription.lease.covers_whole_subscription ? destination.backlog : subscription.lease.event_ids.size());
+    add(*std::move(lease), subscription.lease.event_ids.size());
   if (!subscription.blocker || !is_blocker(*subscription.blocker)) return;
   Problem& blocked = add(explain_ordering_wait(*subscription.blocker), subscription.blocked_count);
   blocked.is_sampled = subscription.may_have_more_blocked;

@@ -229,16 +229,10 @@ bool LeaseUpdater::prepare_claim(const DueSubscription& one, Timestamp unstepped
   if (std::any_of(known->leases.begin(), known->leases.end(), is_others)) {
     correct_leases_for_clock(txn_, one.id, unstepped);
     for (const BatchLease& lease : std::vector(known->leases)) {
-      if (!is_others(lease)) continue;
-      if (!lease.period.holds_at(txn_.now)) {
-        one.worker->needs_unbatched_claim = true;
-        if (++unbatched_claim_count_ > kMaxUnbatchedClaims) return false;
-        recover_expired_lease(one, lease);
-      } else if (lease.covers_whole_subscription) {
-        // A relay of an earlier release has it, and its lease covers the whole subscription.
-        exchange_outcome_.next_work_at.emplace_back(one.id, lease.period.until);
-        return false;
-      }
+      if (!is_others(lease) || lease.period.holds_at(txn_.now)) continue;
+      one.worker->needs_unbatched_claim = true;
+      if (++unbatched_claim_count_ > kMaxUnbatchedClaims) return false;
+      recover_expired_lease(one, lease);
     }
   }
   if (!known->catch_up_end_id) return true;
@@ -380,7 +374,6 @@ bool LeaseUpdater::execute_claim(ClaimPlan& plan) {
   std::sort(stored.event_ids.begin(), stored.event_ids.end(), txn_.queue_order());
   stored.period = Lease::starting(txn_.now, options_.claim.lease);
   stored.version = ++progress.last_lease_version;
-  stored.covers_whole_subscription = false;
   if (plan.open_lease) merge_earlier_claim(claim, pending_change_of(plan.open_lease).claim, txn_.tables);
   exchange_outcome_.lease_changes[id] = {plan.open_lease ? plan.open_lease : new_lease(id, plan.dispatcher),
                                          stored.version,

@@ -181,11 +181,9 @@ Ids delta_decode_ids(const std::string& text) {
   return ids;
 }
 
-// Earlier releases write no `lease_version`, and their lease covers the whole subscription. So a missing version is
-// what marks a lease as exclusive, and must stay missing when such a lease is written back.
 void write_lease(JsonRecordWriter& writer, const BatchLease& lease) {
   writer("owner", lease.owner);
-  writer("lease_version", lease.covers_whole_subscription ? 0 : lease.version);
+  writer("lease_version", lease.version);
   writer("leased", lease.period.since);
   writer("lease_end", lease.period.until);
   writer("batch", delta_encode_ids(lease.event_ids));
@@ -205,8 +203,8 @@ void read_lease(const JsonRecordReader& reader, SubscriptionProgress& progress) 
   reader("given_up", given_up);
   lease.event_ids = delta_decode_ids(batch);
   lease.given_up_event_ids = delta_decode_ids(given_up);
-  lease.covers_whole_subscription = lease.version == 0;
-  if (lease.covers_whole_subscription) lease.version = progress.last_lease_version;
+  // A lease that an earlier release has left has no version of its own.
+  if (lease.version == 0) lease.version = progress.last_lease_version;
   progress.leases.push_back(std::move(lease));
 }
 
@@ -332,19 +330,16 @@ SubscriptionProgress SubscriptionProgress::parse(const std::string& text) {
   });
 }
 
-// Earlier releases read one lease from the state's own members, and keep away from the subscription while it holds. So
-// the lease that ends last is written there.
+// The first lease is stored in the state's own members, and any others in a list.
 std::string SubscriptionProgress::text() const {
   JsonRecordWriter writer;
   visit_progress_fields(writer, *this);
-  const auto last = std::max_element(leases.begin(), leases.end(), [](const BatchLease& a, const BatchLease& b) {
-    return a.period.until < b.period.until;
-  });
+  if (!leases.empty()) write_lease(writer, leases.front());
   std::vector<std::string> others;
-  for (auto lease = leases.begin(); lease != leases.end(); ++lease) {
+  for (std::size_t at = 1; at < leases.size(); ++at) {
     JsonRecordWriter other;
-    write_lease(lease == last ? writer : other, *lease);
-    if (lease != last) others.push_back(other.text());
+    write_lease(other, leases[at]);
+    others.push_back(other.text());
   }
   writer("other_leases", others);
   return writer.text();

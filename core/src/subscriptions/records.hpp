@@ -89,8 +89,6 @@ struct BatchLease {
   /// The events that left the batch because their deliveries were cancelled, expired or lost. Their outcomes are
   /// ignored, but a request may still be in flight, so the later deliveries of their aggregates wait.
   Ids given_up_event_ids{};
-  /// The lease is that of an earlier release, which knows of no second one. It covers the whole subscription.
-  bool covers_whole_subscription{false};
 };
 
 /// Holds the part of a subscription's state that changes with deliveries.
