@@ -68,7 +68,7 @@ type relayMessage struct {
 	Delivered, Retried, Rejected, Backlog, Dead int64
 	OldestSeconds                               float64 `json:"oldest_seconds"`
 
-	Ready *bool // An older relay does not say.
+	Ready bool
 }
 
 // readMessage returns errProtocol, or the error of the pipe.

@@ -191,11 +191,7 @@ func (r *relayProcess) takeStatus(m *relayMessage) {
 	r.lastStatus = HandlersStatus{
 		State: m.State, Summary: m.Summary, Delivered: m.Delivered, Retried: m.Retried, Rejected: m.Rejected,
 		HasFigures: m.State != stateUnknown, Backlog: m.Backlog, Dead: m.Dead,
-		Oldest: time.Duration(m.OldestSeconds * float64(time.Second)),
-	}
-	r.lastStatus.Ready = m.State != stateUnknown
-	if m.Ready != nil {
-		r.lastStatus.Ready = *m.Ready
+		Oldest: time.Duration(m.OldestSeconds * float64(time.Second)), Ready: m.Ready,
 	}
 	if r.answered != nil {
 		close(r.answered)

@@ -105,7 +105,7 @@ export class Handlers {
     return {
       state, summary, backlog, dead, oldestSeconds: report.oldest_seconds ?? null, delivered, retried, rejected,
       restarts: this.supervisor?.restarts ?? 0,
-      ready: report.ready ?? backlog !== null, // An older relay does not say, but has figures if it reaches its store.
+      ready: report.ready ?? false,
     };
   }
 

@@ -165,7 +165,7 @@ class Supervisor:
     def _take_status(self, message: Mapping[str, Any]) -> None:
         self._counts = replace(self._counts, **{name: message[name] for name in ("delivered", "retried", "rejected")})
         oldest = message.get("oldest_seconds")
-        ready = message.get("ready", message["state"] != "unknown")  # An older relay does not say.
+        ready = message.get("ready", False)
         self._answer(replace(self._counts, state=message["state"], summary=message["summary"], ready=ready,
                              backlog=message.get("backlog"), dead=message.get("dead"),
                              oldest=None if oldest is None else timedelta(seconds=oldest)))

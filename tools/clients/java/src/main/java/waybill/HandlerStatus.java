@@ -40,8 +40,7 @@ public record HandlerStatus(State state, String summary, Long backlog, Long dead
         Duration oldest = message.get("oldest_seconds") instanceof Number seconds
                 ? Duration.ofMillis(Math.round(seconds.doubleValue() * 1000)) : null;
         ToLongFunction<String> count = name -> message.get(name) instanceof Long number ? number : 0;
-        // An older relay does not say whether it is ready.
-        boolean ready = message.get("ready") instanceof Boolean told ? told : state != State.UNKNOWN;
+        boolean ready = Boolean.TRUE.equals(message.get("ready"));
         return new HandlerStatus(state, Objects.toString(message.get("summary"), ""), (Long) message.get("backlog"),
                 (Long) message.get("dead"), oldest, count.applyAsLong("delivered"), count.applyAsLong("retried"),
                 count.applyAsLong("rejected"), restarts, ready);
