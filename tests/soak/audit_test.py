@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from audit import audit, check_tells, none_repeated, story
 from gauges import MIB, Gauges
-from incidents import causes_of_mixed_versions
 from ledger import (
     PAUSED,
     RESUMED,
@@ -186,18 +185,6 @@ class Repetitions(History):
         self.ledger.causes.append(Cause("kill", 0, 30, limit=1))
         self.arrive("E2", "all", 26)
         self.expect("repeated")
-
-    def test_a_relay_of_an_older_release_excuses_duplicates_only_on_a_write_once_route(self):
-        self.ledger.causes = causes_of_mixed_versions({"write-once", "mariadb"})
-        self.expect("repeated")
-        self.ledger.arrivals["E1", "all"].pop()
-        self.arrive("E1", "route", 25)
-        self.expect()
-        del self.ledger.arrivals["E2", "route"]
-        self.expect("lost")
-        for case in ({"write-once", "sqlite", "kill"}, {"claims", "mariadb", "reroute"}):
-            self.ledger.causes = causes_of_mixed_versions(case)
-            self.expect("lost", "repeated")
 
     def test_an_unacknowledged_delivery_excuses_a_duplicate(self):
         self.ledger.arrivals["E1", "all"][0].acknowledged = False

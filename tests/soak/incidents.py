@@ -6,7 +6,7 @@ import time
 from contextlib import ExitStack, contextmanager
 
 from health import Place, Views
-from ledger import PAUSED, RESUMED, Cause, Event, Outage, Pause, Replay, announcement_number
+from ledger import PAUSED, RESUMED, Event, Outage, Pause, Replay, announcement_number
 from processes import BATCH, PAUSE_AFTER
 from producers import mark
 from receivers import allow_unleased_probes
@@ -394,15 +394,6 @@ def buried_fault(trial):
     if trial.ask(store, "cancel", "--type", "REMINDED").get("cancelled"):
         mark(later, cancelled={None})
     views.expect_all_is_well("when they are free")
-
-
-def causes_of_mixed_versions(case):
-    """The repetitions that docs/operating/upgrading.md allows an older relay. The rest of the promise holds."""
-    if "write-once" not in case:
-        return []
-    reasons = {"an older relay goes on without claims beside one with other routes": "reroute" in case,
-               "an older relay repeats recorded events whose version is not 0": bool(case & {"mariadb", "mysql9"})}
-    return [Cause(reason, -math.inf, math.inf, destination="route") for reason, applies in reasons.items() if applies]
 
 
 # These are the values of the factor "incident".

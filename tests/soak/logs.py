@@ -26,7 +26,7 @@ class LogWriter(Producer):
         database = ON_SERVERS[LOGS[log][0]](trial.servers[log])
         trial.stack.callback(database.close)
         case = {"no-status", "utc", "no-source"} | trial.case & {"binary"}
-        self.outbox = Store(f"{store.name}-log", case, trial.folder, database, is_mixed=False)
+        self.outbox = Store(f"{store.name}-log", case, trial.folder, database)
         self.outbox.attempts = store.attempts
         self.outbox.create_existing_table()
         self.logged = trial.ledger.published[store.name]

@@ -109,7 +109,7 @@ class Relay(Process):
             self.program = Path(self.program).with_name(EMBEDDED)
         elif "handlers" in trial.case:
             self.words.append("--handlers")
-        elif trial.is_mixed and trial.relays:
+        elif trial.options.previous and trial.relays:
             self.program = trial.options.previous
         self.set_up()
 
@@ -148,7 +148,7 @@ class Relay(Process):
             settings["write-once"] = True
         if "retention" in trial.case and not self.is_unlike:
             settings |= retention_of(trial.case, trial.stores[0]) | {"upkeep-every": "1s"}
-        if "preset" in trial.case and self.program != trial.options.previous:
+        if "preset" in trial.case:
             # The store has these. An unlike relay asks for no order, which it must keep all the same.
             ruled = {"order", "retry", "write-once", "purge-after", "archive-after"}
             ruled |= {"batch"} if batch == BATCH else set()

@@ -49,7 +49,7 @@ def parser_of_arguments():
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
         help="the command to run; without it tools/trial builds one (default: $WAYBILL_COMMAND)")
     add("--previous", metavar="PATH",
-        help="the command of an earlier release, to be the second relay of each case that has two")
+        help="the command of the previous release, to be the second relay of each case that has two")
     add("--seed", type=int, default=os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6), metavar="N",
         help="picks the cases and all chance in them, but not the timing (default: $WAYBILL_TEST_SEED, or a new one)")
     add("--case", action="append", metavar="VALUES", help="run this case instead; may be repeated")

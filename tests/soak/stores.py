@@ -141,15 +141,14 @@ ON_SERVERS = {"mariadb": Mysql, "mysql9": Mysql, "postgres": Postgres}
 class Store:
     """Thread-safe: each transaction has a connection of its own."""
 
-    def __init__(self, name, case, folder, database, is_mixed):
+    def __init__(self, name, case, folder, database):
         self.name, self.case, self.database = name, case, database
         self.is_file = isinstance(database, Sqlite)
         self.existing = next((table for value, table in EXISTING.items() if value in case), None)
         self.table = "shop_events" if self.existing else "biz_message_event" if "jobs" in case else "biz_outbox_event"
         self.number_column = "number" if self.existing else "event_no"
-        # An existing table holds bytes as they are. Waybill's tables hold them as base64 within JSON, and earlier
-        # releases know no other way.
-        self.has_bytes = bool(self.existing) and "binary" in case and not is_mixed
+        # An existing table holds bytes as they are. Waybill's tables hold them as base64 within JSON.
+        self.has_bytes = bool(self.existing) and "binary" in case
         # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
         self.has_media_type = self.has_bytes and "no-source" in case and case.isdisjoint({"put", "outage"})
         is_untyped = self.has_bytes and not self.has_media_type
@@ -161,9 +160,7 @@ class Store:
                                     and (name == "a" or "two-filters" not in case))
         self.zone, told = next(zone for value, zone in ZONES.items() if value in case)
         self.clock_offset = 0  # So many seconds is the store's clock ahead of the true one.
-        options = {"device": "profile=device", "jobs": "table=biz_message_event", **BOUNDS}
-        if not is_mixed:  # Earlier releases don't know the option.
-            options["damage"] = "recover=salvage"
+        options = {"device": "profile=device", "jobs": "table=biz_message_event", **BOUNDS, "damage": "recover=salvage"}
         query = "&".join([*(option for value, option in options.items() if value in case),
                           *([f"time_zone={told}"] if told else [])])
         self.url = self.database.url + (("&" if "?" in self.database.url else "?") + query if query else "")

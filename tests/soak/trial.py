@@ -15,7 +15,7 @@ from pathlib import Path
 import audit
 from cases import fits, name_of
 from gauges import Gauges, use_of
-from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS, causes_of_mixed_versions
+from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
 from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Inquiry, Ledger, Probe, announcement_number
 from logs import LogReader, LogWriter
 from processes import (
@@ -62,10 +62,6 @@ class Trial:
                              may_drop="drop" in case or "max-bytes" in case,
                              keeps_copies="no-status" in case or "deleted-at-once" in case,
                              has_broker="source" in case)
-        # Earlier releases lack these two transports.
-        self.is_mixed = bool(options.previous) and case.isdisjoint({"one-relay", "sqs", "redis"})
-        if self.is_mixed:
-            self.ledger.causes += causes_of_mixed_versions(case)
         self.may_delay = True  # Producers of the style "delayed" write events that are due later.
         self.loses_leases = bool(options.minutes or case & LOSE_LEASES)
         self.lease = options.lease if self.loses_leases else LONG_LEASE
@@ -128,7 +124,7 @@ class Trial:
         else:
             database = self.chosen(ON_SERVERS)(self.server) if self.server else Sqlite(self.folder / f"{name}.db")
             self.stack.callback(database.close)
-        store = Store(name, self.case, self.folder, database, self.is_mixed)
+        store = Store(name, self.case, self.folder, database)
         self.stores.append(store)
         if store.existing and not is_second_filter:
             store.create_existing_table()
@@ -160,9 +156,9 @@ class Trial:
 
     def set_rules(self, store):
         """The trial's sizes and times replace those of the preset."""
-        rules = {"batch": f"2..{BATCH}", "retry": RETRY, "dead-head": "block"} | retention_of(self.case, store)
-        if not self.is_mixed:  # The events' limit is then the policy's, so that they are probed as under a preset.
-            rules["retry"] += f";attempts={ATTEMPTS}"
+        # The events' limit of attempts is the policy's, so that they are probed as under a preset.
+        rules = {"batch": f"2..{BATCH}", "retry": f"{RETRY};attempts={ATTEMPTS}", "dead-head": "block"}
+        rules |= retention_of(self.case, store)
         if "claims" in self.case:
             rules["write-once"] = "no"
         done = self.command(store, "rules", *(f"{name}={value}" for name, value in rules.items()))
