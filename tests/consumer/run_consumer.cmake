@@ -25,11 +25,6 @@ run("${CMAKE_COMMAND}" --install "${BUILD}" --prefix "${WORK}/installed")
 file(RENAME "${WORK}/installed" "${WORK}/prefix")
 require_relocatable()
 run("${CMAKE_COMMAND}" -E compare_files "${ROOT}/LICENSE" "${WORK}/prefix/share/doc/waybill/LICENSE")
-set(manual "${WORK}/prefix/share/doc/waybill/docs")
-file(STRINGS "${manual}/alerts.md" pointer REGEX "operating/alerts.md#waybilldeadevents")
-if(NOT pointer)
-  message(FATAL_ERROR "the path that older alerts name leads to no runbook")
-endif()
 
 run("${CMAKE_COMMAND}" -S "${CMAKE_CURRENT_LIST_DIR}/versions" -B versions -G "${GENERATOR}"
   "-DCMAKE_CXX_COMPILER=${CXX}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")

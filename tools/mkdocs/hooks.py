@@ -1,6 +1,5 @@
-"""Lets MkDocs read the manual as it is written for GitHub, and forwards the paths of moved pages."""
+"""Lets MkDocs read the manual as it is written for GitHub."""
 
-import os
 import re
 from pathlib import Path
 from typing import Any
@@ -47,13 +46,3 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     parts = FENCE.split(markdown)  # prose, label, code, prose, and so on
     parts[::3] = map(_adapt_prose, parts[::3])
     return "".join(parts)
-
-
-def on_post_build(config: Any) -> None:
-    moved = Path(config.docs_dir, "moved.md").read_text(encoding="utf-8")
-    for old, new in re.findall(r"(?m)^\| `(.+)\.md` .*\((.+)\.md\)", moved):
-        pointer = Path(config.site_dir, f"{old}.html")
-        link = os.path.relpath(Path(config.site_dir, f"{new}.html"), pointer.parent)
-        pointer.parent.mkdir(exist_ok=True)
-        pointer.write_text(f'<!doctype html><title>Moved</title><a href="{link}">This page has moved.</a>'
-                           f'<script>location.replace("{link}" + location.hash)</script>\n', encoding="utf-8")
