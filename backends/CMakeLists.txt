@@ -10,6 +10,7 @@ waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_co
   adopted_sql adopted_store adopted_table adopted_values adopted_views)
 waybill_sources_in(waybill_backends src/common/claim claim_passes new_event_cursor refused_rows repetitions saved_cursor
   write_once_rows)
+waybill_sources_in(waybill_backends src/common/inbox memory_inbox)
 waybill_sources_in(waybill_backends src/common/rules option_rules)
 waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings init_run schema table_facts
   table_maker table_shape)

@@ -1,6 +1,7 @@
 // SqliteInbox: an event's effect and the note that it was done, in one transaction of the consumer.
 
 #include "backends/sqlite_fixture.hpp"
+#include "support/inbox_work.hpp"
 
 namespace waybill::test {
 namespace {
@@ -48,6 +49,12 @@ TEST_CASE_METHOD(Consumer, "inbox: a rollback forgets") {
   CHECK(booked() == 0);
   CHECK(consume("stock", "E1"));
   CHECK(booked() == 1);
+}
+
+TEST_CASE_METHOD(Consumer, "inbox: work that throws leaves neither its number nor its rows in the transaction") {
+  check_inbox_work(
+      *inbox, [&](const std::string& sql) { database->exec(sql); },
+      [&](const std::string& sql) { return database->execAndGet(sql).getString(); });
 }
 
 TEST_CASE_METHOD(Consumer, "inbox: it is remembered across connections") {

@@ -17,6 +17,7 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
   late_commit_test.cpp
   lease_test.cpp
   max_age_test.cpp
+  memory_inbox_test.cpp
   ordering_test.cpp
   origin_model_test.cpp
   outage_test.cpp

@@ -97,15 +97,6 @@ TEST_CASE("sqlite: opens a file", "[registry][once]") {
 }
 #endif
 
-TEST_CASE("the in-memory inbox lets each consumer see an event once", "[inbox][once]") {
-  const auto database = make_memory_database();
-  CHECK(consume_once(*database, "billing", "E1"));
-  CHECK_FALSE(consume_once(*database, "billing", "E1"));
-  CHECK(consume_once(*database, "billing", "E2"));
-  CHECK(consume_once(*database, "search", "E1"));
-  CHECK_FALSE(consume_once(*database, "search", "E1"));
-}
-
 TEST_CASE("the in-memory store claims from a long queue quickly", "[memory][once]") {
   // 100,000 events of one aggregate: what is quadratic in the queue would take minutes here.
   const auto store = make_memory_repository(MemoryOptions{});

@@ -5,6 +5,7 @@
 
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/statement_trace.hpp"
+#include "support/inbox_work.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
 
 namespace waybill::test {
@@ -201,6 +202,14 @@ TEST_CASE_METHOD(OutboxCalls, "characters beyond the basic plane survive in ever
   REQUIRE(settle(*store, failed) == SettleStatus::applied);
   CHECK(store->find(event.event_no)->fail_reason == failed.reason);
   CHECK(database.value("SELECT HEX(aggregate_id) FROM biz_outbox_event") == "F09F9A9AF09F93A6");
+}
+
+TEST_CASE_METHOD(OutboxCalls, "work that throws leaves neither its number nor its rows in the transaction",
+                 "[outbox]") {
+  MysqlInbox inbox(program.handle());
+  check_inbox_work(
+      inbox, [&](const std::string& sql) { program.run(sql); },
+      [&](const std::string& sql) { return database.value(sql); });
 }
 
 TEST_CASE_METHOD(OutboxCalls, "consume_once commits and rolls back with the caller", "[outbox]") {

@@ -1,6 +1,7 @@
 // Appending and consuming within the caller's transaction, from C++ and from plain SQL.
 
 #include "support/catch.hpp"
+#include "support/inbox_work.hpp"
 #include "support/postgres_server.hpp"
 #include "support/store_calls.hpp"
 #include "waybill/backends/postgres_outbox.hpp"
@@ -36,6 +37,15 @@ TEST_CASE_METHOD(PostgresDatabase, "a duplicate that the snapshot hides does not
   CHECK(outbox.append(make_event("after")).status == AppendStatus::inserted);
   run("COMMIT");
   CHECK(value(kCountEvents) == "3");
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "work that throws leaves neither its number nor its rows in the transaction",
+                 "[outbox]") {
+  PostgresInbox inbox(handle());
+  run(GENERATE("SET default_transaction_isolation = 'read committed'",
+               "SET default_transaction_isolation = serializable"));
+  check_inbox_work(
+      inbox, [&](const std::string& sql) { run(sql); }, [&](const std::string& sql) { return value(sql); });
 }
 
 TEST_CASE_METHOD(PostgresSchema, "outbox and inbox find their schema without the search_path", "[outbox]") {

@@ -6,6 +6,7 @@
 #include <limits>
 #include <utility>
 
+#include "common/inbox/inbox_savepoint.hpp"
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "mysql/mysql_connection.hpp"
@@ -254,6 +255,12 @@ bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_
       return false;  // the server undid this statement only
     }
   });
+}
+
+bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work) {
+  require_transaction(impl_->handle(), "consume_once");
+  return backends::consume_under_savepoint(
+      *this, consumer, event_no, work, [&](const std::string& sql) { impl_->execute(sql.c_str(), "consume_once"); });
 }
 
 std::size_t MysqlInbox::forget(Timestamp before, std::size_t limit) {

@@ -3,6 +3,7 @@
 
 #include "waybill/backends/postgres_outbox.hpp"
 
+#include "common/inbox/inbox_savepoint.hpp"
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "postgres/postgres_connection.hpp"
@@ -34,12 +35,25 @@ class BorrowedConnection {
     if (PQtransactionStatus(connection_) != PQTRANS_INERROR) pipeline_ = Pipeline(connection_);
   }
 
+  void require_transaction(const char* doing) {
+    revalidate_connection();
+    if (PQtransactionStatus(connection_) == PQTRANS_IDLE) backends::refuse_without_transaction(doing, "BEGIN");
+  }
+
+  /// The pipeline refuses every statement in an aborted transaction, but a rollback to a savepoint can mend that.
+  void execute(const std::string& sql) {
+    if (PQtransactionStatus(connection_) == PQTRANS_INERROR) {
+      PQclear(PQexec(connection_, sql.c_str()));
+      if (PQtransactionStatus(connection_) == PQTRANS_INTRANS) return;
+    }
+    pipeline_.execute(sql);
+  }
+
   /// Above READ COMMITTED, a duplicate that the snapshot does not show is an error, so a savepoint is set. It is left
   /// out otherwise, because many subtransactions slow down a whole server.
   template <class Work>
   auto in_transaction(const char* doing, Work work) {
-    revalidate_connection();
-    if (PQtransactionStatus(connection_) == PQTRANS_IDLE) backends::refuse_without_transaction(doing, "BEGIN");
+    require_transaction(doing);
     if (statements_.integer(sql::postgres::reads_committed) != 0) return work();
     pipeline_.execute("SAVEPOINT waybill_append");
     try {
@@ -106,6 +120,13 @@ bool PostgresInbox::consume_once(std::string_view consumer, std::string_view eve
   return impl_->in_transaction("consume_once", [&] {
     return impl_->statements().get(sql::postgres::inbox_add).add(consumer, event_no).run() == 1;
   });
+}
+
+bool PostgresInbox::consume_once(std::string_view consumer, std::string_view event_no,
+                                 const std::function<void()>& work) {
+  impl_->require_transaction("consume_once");
+  return backends::consume_under_savepoint(*this, consumer, event_no, work,
+                                           [&](const std::string& sql) { impl_->execute(sql); });
 }
 
 std::size_t PostgresInbox::forget(Timestamp before, std::size_t limit) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <mutex>
 
+#include "common/inbox/inbox_savepoint.hpp"
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
@@ -250,6 +251,14 @@ bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event
     if (error.code() == ErrorCode::invalid) backends::require_inbox_key(consumer, event_no);
     throw;
   }
+}
+
+bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no,
+                               const std::function<void()>& work) {
+  require_transaction(impl_->connection, "consume_once");  // The savepoint would begin one.
+  return backends::consume_under_savepoint(*this, consumer, event_no, work, [&](const std::string& sql) {
+    impl_->statements.driver().execute(sql, "consume_once");
+  });
 }
 
 std::size_t SqliteInbox::forget(Timestamp before, std::size_t limit) {

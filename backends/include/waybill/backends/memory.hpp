@@ -26,7 +26,4 @@ struct MemoryOptions {
 /// A database of its own.
 [[nodiscard]] std::unique_ptr<IEventRepository> make_memory_repository(MemoryOptions options = {});
 
-/// The inbox of a consumer in unit tests: true the first time (consumer, event_no) is seen. Thread-safe.
-[[nodiscard]] bool consume_once(MemoryDatabase& database, std::string_view consumer, std::string_view event_no);
-
 }  // namespace waybill

@@ -4,6 +4,7 @@
 #include <mysql.h>
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -73,6 +74,9 @@ class MysqlInbox {
   ~MysqlInbox();
   /// True the first time this consumer sees the event: do the work, then commit both. False: done before, skip it.
   [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  /// Calls `work` unless this consumer has handled the event, and returns whether it did. If `work` throws, a savepoint
+  /// undoes the number and what `work` wrote, and the exception passes through. `work` must not end the transaction.
+  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
   /// Forgets entries older than `before`, at most `limit`; returns how many.
   [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
 

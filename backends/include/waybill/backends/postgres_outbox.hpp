@@ -2,6 +2,7 @@
 // The outbox and the inbox for a program's own PostgreSQL connection. Both work inside the program's transaction, so
 // that an event and the data that it describes are committed together.
 
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -54,6 +55,9 @@ class PostgresInbox {
   ~PostgresInbox();
   /// Returns true the first time that this consumer sees the event: do the work then, and commit both.
   [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  /// Calls `work` unless this consumer has handled the event, and returns whether it did. If `work` throws, a savepoint
+  /// undoes the number and what `work` wrote, and the exception passes through. `work` must not end the transaction.
+  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
   /// Forgets at most `limit` entries that are older than `before`, and returns their number.
   [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
 

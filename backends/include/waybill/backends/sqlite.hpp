@@ -2,6 +2,7 @@
 // The SQLite store, and what a program calls inside its own SQLite transaction.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -136,6 +137,9 @@ class SqliteInbox {
   ~SqliteInbox();
   /// True the first time this consumer sees the event: do the work, then commit both. False: done before, skip it.
   [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  /// Calls `work` unless this consumer has handled the event, and returns whether it did. If `work` throws, a savepoint
+  /// undoes the number and what `work` wrote, and the exception passes through. `work` must not end the transaction.
+  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
   /// Forgets entries older than `before`, at most `limit`; returns how many.
   [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
 

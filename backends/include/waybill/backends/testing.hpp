@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "waybill/backends/memory.hpp"
+#include "waybill/backends/memory_inbox.hpp"
 #include "waybill/backends/recording_destination.hpp"
 #include "waybill/detail/stepped_service.hpp"
 #include "waybill/manual_clock.hpp"

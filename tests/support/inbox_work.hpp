@@ -1,0 +1,47 @@
+#pragma once
+// What every SQL inbox must do with the function that consume_once() is given.
+
+#include <string>
+
+#include "support/catch.hpp"
+
+namespace waybill::test {
+
+/// `run` executes a statement on the inbox's connection, and `value` returns the one value of a query as a text.
+template <class Inbox, class Run, class Value>
+void check_inbox_work(Inbox& inbox, Run run, Value value) {
+  run("CREATE TABLE booked (amount INTEGER PRIMARY KEY)");
+  const auto book = [&](int amount) { run("INSERT INTO booked VALUES (" + std::to_string(amount) + ")"); };
+  CHECK_THROWS_WITH(inbox.consume_once("billing", "E1", [&] { book(1000); }), Catch::Contains("no transaction"));
+
+  run("BEGIN");
+  CHECK(inbox.consume_once("billing", "E1", [&] { book(1); }));
+  CHECK_FALSE(inbox.consume_once("billing", "E1", [&] { book(1000); }));
+  const auto nests_and_throws = [&] {
+    book(1000);
+    CHECK(inbox.consume_once("billing", "E3", [&] { book(2000); }));
+    CHECK_FALSE(inbox.consume_once("billing", "E2", [&] { book(3000); }));
+    throw std::runtime_error("locked");
+  };
+  CHECK_THROWS_WITH(inbox.consume_once("billing", "E2", nests_and_throws), "locked");
+  CHECK_THROWS(inbox.consume_once("billing", "E2", [&] { book(1); }));  // The database refuses the second 1.
+  run("COMMIT");
+  CHECK(value("SELECT COUNT(*) FROM biz_event_inbox") == "1");
+
+  run("BEGIN");
+  const auto loses_transaction = [&] {
+    run("ROLLBACK");
+    throw std::runtime_error("deadlock");
+  };
+  CHECK_THROWS_WITH(inbox.consume_once("billing", "E2", loses_transaction), "deadlock");
+
+  run("BEGIN");
+  CHECK(inbox.consume_once("billing", "E2", [&] { book(2); }));
+  CHECK(inbox.consume_once("billing", "E3", [&] { book(4); }));
+  run("COMMIT");
+  CHECK(value("SELECT SUM(amount) FROM booked") == "7");
+  run("DROP TABLE booked");
+  run("DELETE FROM biz_event_inbox");
+}
+
+}  // namespace waybill::test
