@@ -199,4 +199,39 @@ TEST_CASE("the test kit makes each attempt at its due time, however the time is 
   });
 }
 
+TEST_CASE("repeat_each() gives each event twice to the record, to an answer and to handlers") {
+  TestRelay relay;
+  relay.destination().repeat_each();
+  Numbers seen;
+  const auto see = [&](const Event& event) {
+    seen.push_back(event.event_no);
+    return Outcome::delivered();
+  };
+  relay.append(paid("recorded"));
+  CHECK(relay.run() == 1);
+  relay.destination().answer_with(see);
+  relay.append(paid("a"));
+  CHECK(relay.run() == 1);
+  HandlerMap handlers;
+  handlers.add("ORDER_PAID", [&](const Event& event) { (void)see(event); });
+  relay.destination().pass_to(make_handler_transport(handlers));
+  relay.append(paid("b"));
+  CHECK(relay.run() == 1);
+  CHECK(seen == Numbers{"a", "a", "b", "b"});
+  CHECK(relay.destination().delivered() == Numbers{"recorded", "recorded", "a", "a", "b", "b"});
+}
+
+TEST_CASE("repeat_each() does not repeat a failure, and a repeat that fails is the event's outcome") {
+  TestRelay relay({.retry = RetryPolicy::parse("1m")});
+  relay.destination().repeat_each();
+  relay.destination().fail_next(1);
+  relay.destination().answer_with([&](const Event&) {
+    return relay.destination().delivered().empty() ? Outcome::delivered() : Outcome::rejected("booked twice");
+  });
+  relay.append(paid("a"));
+  CHECK(relay.run_for(1h) == 0);
+  CHECK(times_of(relay) == Times{0s, 1min, 1min});
+  CHECK(relay.event("a").fail_reason == "booked twice");
+}
+
 }  // namespace waybill::test::kit

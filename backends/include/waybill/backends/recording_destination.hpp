@@ -51,6 +51,9 @@ class RecordingDestination final : public ITransport {
       return to->deliver({&event, 1}, RelayOptions{}.delivery_budget).at(0);
     });
   }
+  /// From now on each event that has arrived comes a second time, as when a relay crashes before it has recorded the
+  /// success. Both are attempts, and the relay learns only the outcome of the second.
+  void repeat_each() { repeats_each_ = true; }
 
   /// Returns every attempt in order, whatever its outcome.
   [[nodiscard]] const std::vector<Delivery>& attempts() const { return attempts_; }
@@ -73,14 +76,19 @@ class RecordingDestination final : public ITransport {
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
     return deliver_in_order(events, [this](const Event& event) {
-      const Timestamp time = clock_->now();
-      Outcome outcome = next_outcome(event);
-      attempts_.push_back({event, time, outcome});
-      return outcome;
+      const Outcome first = attempt(event);
+      return repeats_each_ && first.kind == Outcome::Kind::delivered ? attempt(event) : first;
     });
   }
 
  private:
+  [[nodiscard]] Outcome attempt(const Event& event) {
+    const Timestamp time = clock_->now();
+    Outcome outcome = next_outcome(event);
+    attempts_.push_back({event, time, outcome});
+    return outcome;
+  }
+
   [[nodiscard]] Outcome next_outcome(const Event& event) {
     if (is_down_) return Outcome::unavailable("the test has taken it down");
     if (!failures_.empty()) {
@@ -104,6 +112,7 @@ class RecordingDestination final : public ITransport {
   std::shared_ptr<Answer> answer_;
   std::vector<Delivery> attempts_;
   bool is_down_{false};
+  bool repeats_each_{false};
 };
 
 }  // namespace waybill::testing
