@@ -179,4 +179,34 @@ TEST_CASE("the test kit enforces max_bytes on SQLite, and refuses that rule for 
   CHECK(delivered + relay.repository().stats({}).dropped == 100);
 }
 
+TEST_CASE("a delay by the machine's clock or by the test's counts on the test's clock") {
+  Kit kit({});
+  kit.relay.clock().advance(GENERATE(as<Duration>{}, 0h, 24h, 1000 * 24h));
+  const Duration delay = GENERATE(as<Duration>{}, 30min, std::chrono::years{1});
+  const Timestamp begin = kit.relay.clock().now();
+  const Timestamp now = GENERATE(false, true) ? SystemClock{}.now() : begin;
+  NewEvent event = reading("a");
+  event.create_time = now - 2h;
+  event.next_retry_time = now + delay;
+  if (kit.on_sqlite && GENERATE(false, true))
+    commit(kit.database, event);
+  else
+    (void)append_event(kit.relay.store(), event);
+  kit.relay.clock().advance(10min);
+  CHECK(std::chrono::ceil<std::chrono::minutes>(kit.relay.event("a").create_time) ==
+        std::chrono::ceil<std::chrono::minutes>(begin - 2h));
+  CHECK(kit.relay.run_for(delay - 11min) == 0);
+  CHECK(kit.relay.run_for(1min) == 1);
+}
+
+TEST_CASE("the test kit moves no time while its clock is in the machine's era") {
+  Kit kit({.start = testing::kStartTime});
+  NewEvent event = reading("a");
+  event.next_retry_time = testing::kStartTime + std::chrono::years{1};
+  kit.relay.append(event);
+  kit.append("b");
+  CHECK(kit.relay.event("a").next_retry_time == event.next_retry_time);
+  CHECK(kit.relay.event("b").create_time == testing::kStartTime);
+}
+
 }  // namespace waybill::test::kit_rules

@@ -8,7 +8,16 @@
 namespace waybill::test {
 namespace {
 
+using namespace std::chrono_literals;
+
 struct Shop {
+  void remind(const std::string& delay) {
+    database.exec(
+        "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
+        "publish_channel, event_payload, next_retry_time) VALUES ('R', 'REMINDER', '7', 'DUE', 'shop', 'MQ', '{}', " +
+        sql_time(delay) + ")");
+  }
+  static std::string sql_time(const std::string& delay) { return "strftime('%s', 'now', '" + delay + "') * 1000000"; }
   AppendStatus append(const NewEvent& event, bool commits = true) {
     SQLite::Transaction transaction(database);
     const AppendStatus status = SqliteOutbox(database.getHandle()).append(event).status;
@@ -58,6 +67,38 @@ TEST_CASE_METHOD(Shop,
 TEST_CASE_METHOD(Shop, "the kit refuses to run within a transaction") {
   const SQLite::Transaction open(database);
   CHECK_THROWS_WITH(relay.run(), Catch::Matchers::Contains("still open"));
+}
+
+TEST_CASE_METHOD(Shop, "a reminder written in SQL comes due on the test's clock") {
+  relay.run_for(GENERATE(0h, 24h));
+  const Timestamp begin = relay.clock().now();
+  SECTION("now") {
+    remind("+0 minutes");
+    CHECK(relay.run() == 1);
+  }
+  SECTION("in 30 minutes, whatever else changes in its row") {
+    remind("+30 minutes");
+    relay.clock().advance(10min);
+    database.exec("UPDATE biz_outbox_event SET remark = 'before a run'");
+    CHECK(relay.run_for(10min) == 0);
+    database.exec("UPDATE biz_outbox_event SET remark = 'after a run'");
+    CHECK(relay.run_for(9min) == 0);
+    CHECK(relay.run_for(1min) == 1);
+  }
+  SECTION("30 minutes after it was rescheduled") {
+    remind("+5 days");
+    relay.clock().advance(1h);
+    database.exec("UPDATE biz_outbox_event SET next_retry_time = " + sql_time("+30 minutes"));
+    relay.clock().advance(29min);
+    CHECK(relay.run() == 0);
+    CHECK(relay.run_for(1min) == 1);
+  }
+  CHECK(relay.event("R").create_time == begin);
+}
+
+TEST_CASE_METHOD(Shop, "a connection can still append after its test relay is gone") {
+  { const testing::SqliteTestRelay second(database.getHandle()); }
+  CHECK(append(paid("late")) == AppendStatus::inserted);
 }
 
 }  // namespace

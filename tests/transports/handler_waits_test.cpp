@@ -43,7 +43,7 @@ TEST_CASE("RetryLater in a batch costs no attempt, and holds back only its aggre
   relay.destination().pass_to(calling([&](const Event& event) {
     if (event.event_no == "x") throw RejectEvent("this makes the batch go round again");
     if (event.event_no != "a1") return;
-    calls.push_back(relay.clock().now() - testing::kStartTime);
+    calls.push_back(relay.clock().now() - testing::kRelayStartTime);
     if (calls.size() < 3) throw RetryLater(90s);
   }));
   for (const char* number : {"a1", "a2", "x", "b"}) relay.append(frail(number));

@@ -22,7 +22,8 @@ NewEvent paid(const std::string& number, const std::string& order = "7") {
 /// Returns how long after the start each attempt was made.
 Times times_of(TestRelay& relay) {
   Times times;
-  for (const testing::Delivery& one : relay.destination().attempts()) times.push_back(one.time - testing::kStartTime);
+  for (const testing::Delivery& one : relay.destination().attempts())
+    times.push_back(one.time - testing::kRelayStartTime);
   return times;
 }
 
@@ -33,7 +34,7 @@ TEST_CASE("the test kit retries at the policy's exact times, and not before its 
   relay.destination().fail_next(2);
   CHECK(relay.append(paid("a")).status == AppendStatus::inserted);
   CHECK(relay.run() == 0);
-  CHECK(relay.clock().now() == testing::kStartTime);
+  CHECK(relay.clock().now() == testing::kRelayStartTime);
   CHECK(relay.event("a").publish_status == Status::failed);
   CHECK(relay.run_for(61min - 1us) == 0);
   CHECK(relay.run_for(1us) == 1);
@@ -138,7 +139,7 @@ TEST_CASE("the test kit never sets back a clock that a slow destination has move
   });
   relay.append(paid("a"));
   CHECK(relay.run_for(1min) == 1);
-  CHECK(relay.clock().now() == testing::kStartTime + 1h);
+  CHECK(relay.clock().now() == testing::kRelayStartTime + 1h);
   CHECK(relay.event("a").publish_status == Status::succeeded);
 }
 
@@ -182,7 +183,7 @@ TEST_CASE("the test kit makes each attempt at its due time, however the time is 
     for (int count = *rc::gen::inRange(1, 20); count > 0; --count) {
       NewEvent event = paid(std::to_string(count), std::to_string(count));
       const Duration delay = 1s * *rc::gen::inRange(0, 30);
-      event.next_retry_time = testing::kStartTime + delay;
+      event.next_retry_time = testing::kRelayStartTime + delay;
       failures[event.event_no] = *rc::gen::inRange(0, 4);
       for (int at = 0; at <= failures[event.event_no]; ++at) expected[event.event_no].push_back(delay + at * 7s);
       relay.append(event);
@@ -194,7 +195,7 @@ TEST_CASE("the test kit makes each attempt at its due time, however the time is 
     relay.run_for(1min);
     std::map<std::string, Times> found;
     for (const testing::Delivery& one : relay.destination().attempts())
-      found[one.event.event_no].push_back(one.time - testing::kStartTime);
+      found[one.event.event_no].push_back(one.time - testing::kRelayStartTime);
     RC_ASSERT(bool{found == expected});
   });
 }

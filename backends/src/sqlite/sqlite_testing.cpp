@@ -11,6 +11,7 @@
 #include "common/schema/schema.hpp"
 #include "memory/memory_database.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
+#include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_statement.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -19,19 +20,34 @@ namespace waybill::testing {
 namespace {
 
 // These temporary triggers list the ids of the rows that the connection changes, so that a step reads only those. An
-// update hook would do the same, but would replace one that the program has installed.
+// update hook would do the same, but would replace one that the program has installed. They also note what both
+// clocks showed, since the test may move its clock before the next step.
 constexpr const char* kCreateChangeTriggersSql = R"(
-CREATE TEMP TABLE IF NOT EXISTS waybill_test_changes (id INTEGER);
+CREATE TEMP TABLE IF NOT EXISTS waybill_test_changes (id INTEGER, test_time INTEGER, machine_time INTEGER);
 CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_insert AFTER INSERT ON main.biz_outbox_event
-  BEGIN INSERT INTO waybill_test_changes VALUES (NEW.id); END;
+  BEGIN INSERT INTO waybill_test_changes VALUES (NEW.id, waybill_test_now(), waybill_machine_now()); END;
 CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_update AFTER UPDATE ON main.biz_outbox_event
-  BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id), (NEW.id); END;
+  BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id, NULL, NULL),
+    (NEW.id, CASE WHEN NEW.next_retry_time IS NOT OLD.next_retry_time THEN waybill_test_now() END,
+     waybill_machine_now()); END;
 CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_delete AFTER DELETE ON main.biz_outbox_event
-  BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id); END;)";
+  BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id, NULL, NULL); END;)";
 constexpr std::string_view kUpdateDeliveryStateSql = R"(
 UPDATE biz_outbox_event SET publish_status = ?, retry_count = ?, max_retry_count = ?, version = ?, next_retry_time = ?,
   locked_by = ?, lock_until = ?, last_publish_time = ?, published_time = ?, fail_reason = ?, update_time = ?
 WHERE id = ?)";
+
+/// Defines an SQL function that reads the clock. The connection shares the clock, since the triggers outlive the relay.
+void define_clock(sqlite3* connection, const char* name, const std::shared_ptr<const IClock>& clock) {
+  using SharedClock = std::shared_ptr<const IClock>;
+  const auto now = [](sqlite3_context* call, int, sqlite3_value**) {
+    sqlite3_result_int64(call, (*static_cast<SharedClock*>(sqlite3_user_data(call)))->now().time_since_epoch().count());
+  };
+  const auto release = [](void* shared) { delete static_cast<SharedClock*>(shared); };  // Also called after a failure.
+  if (sqlite3_create_function_v2(connection, name, 0, SQLITE_UTF8 | SQLITE_INNOCUOUS, new SharedClock(clock), now,
+                                 nullptr, nullptr, release) != SQLITE_OK)
+    sqlite::throw_last_error(connection, "watch the outbox");
+}
 
 /// Keeps an in-memory store equal to a connection's outbox. If both have changed an event, the outbox's row wins. It
 /// holds no prepared statement between its calls, since that would keep the connection from closing.
@@ -39,6 +55,8 @@ class OutboxMirror {
  public:
   OutboxMirror(sqlite3* connection, std::shared_ptr<MemoryDatabase> copy)
       : connection_(connection), memory_copy_(std::move(copy)) {
+    define_clock(connection_, "waybill_test_now", memory_copy_->options.clock);
+    define_clock(connection_, "waybill_machine_now", std::make_shared<SystemClock>());
     sqlite::driver_of(connection_).execute(kCreateChangeTriggersSql, "watch the outbox");
     memory_copy_->table.changed_ids.emplace();
   }
@@ -77,14 +95,17 @@ class OutboxMirror {
     sync();
     std::vector<AppendResult> results;
     in_transaction([&] { results = SqliteOutbox(connection_, {.clock = memory_copy_->options.clock}).append(events); });
-    for (std::size_t at = 0; at < events.size(); ++at)
-      if (events[at].create_time && results[at].status == AppendStatus::inserted)
-        ids_with_create_time_.insert(results[at].id);
     sync();
     return results;
   }
 
  private:
+  /// When a row was inserted, and when its due time was last set.
+  struct WriteTimes {
+    detail::ClockReadings inserted;
+    detail::ClockReadings scheduled;
+  };
+
   void in_transaction(const std::function<void()>& work) {
     const backends::Driver driver = sqlite::driver_of(connection_);
     if (sqlite3_get_autocommit(connection_) == 0) return work();
@@ -108,44 +129,63 @@ class OutboxMirror {
   }
 
   void read_rows(sqlite::Statements& statements) {
-    IdSet ids;
-    for (const std::int64_t id : integers(statements.get("SELECT id FROM waybill_test_changes"))) ids.insert(id);
+    const detail::ClockReadings now{.test = memory_copy_->options.clock->now()};
+    std::map<std::int64_t, WriteTimes> changes;
+    constexpr std::string_view kChangesSql =
+        "SELECT id, test_time, machine_time FROM waybill_test_changes ORDER BY rowid";
+    for (const backends::Query rows(statements.get(kChangesSql)); rows->next();) {
+      const bool sets_time = !rows->is_null(1);
+      const auto clocks = sets_time ? detail::ClockReadings{rows->time(1), rows->time(2)} : now;
+      WriteTimes& times = changes.try_emplace(rows->integer(0), WriteTimes{clocks, clocks}).first->second;
+      if (sets_time) times.scheduled = clocks;
+    }
     // Another connection has committed, and fired none of the triggers.
     if (const auto version = statements.integer("PRAGMA data_version");
         std::exchange(synced_data_version_, version) != version) {
-      for (const std::int64_t id : integers(statements.get("SELECT id FROM biz_outbox_event"))) ids.insert(id);
-      for (const auto& known : synced_rows_) ids.insert(known.first);
+      for (const std::int64_t id : integers(statements.get("SELECT id FROM biz_outbox_event")))
+        changes.try_emplace(id, WriteTimes{now, now});
+      for (const auto& known : synced_rows_) changes.try_emplace(known.first, WriteTimes{now, now});
     }
-    if (ids.empty()) return;
-    for (const std::int64_t id : ids) read_row(statements, id);
+    if (changes.empty()) return;
+    for (const auto& [id, times] : changes) read_row(statements, id, times);
     memory_copy_->dropped = static_cast<std::uint64_t>(counter(statements, "dropped"));
     for (const DroppedClass& one : sqlite::dropped_by_class(statements))
       memory_copy_->dropped_by_class[one.pattern] = one.events;
     memory_copy_->announce();
   }
 
-  /// Brings the copy of one event up to date with its row, unless that is as the last sync() left it. The row's times
-  /// are from the writer's clock, so those that mean "now" are replaced by the test's clock.
-  void read_row(sqlite::Statements& statements, std::int64_t id) {
+  /// Brings the copy of one event up to date with its row, unless that is as the last sync() left it. The copy has
+  /// all times on the test's clock.
+  void read_row(sqlite::Statements& statements, std::int64_t id, const WriteTimes& written) {
     std::optional<Event> row =
         first_event(statements.get("SELECT {columns} FROM biz_outbox_event WHERE id = ? AND deleted = 0").add(id));
     if (const auto known = synced_rows_.find(id); known != synced_rows_.end() && row == known->second) return;
     const Timestamp now = memory_copy_->options.clock->now();
     const Event* old = memory_copy_->table.find(id);
-    const Timestamp created = old != nullptr ? old->create_time : now;
+    const std::optional<Timestamp> created = old != nullptr ? std::optional(old->create_time) : std::nullopt;
     forget(id);
     if (!row) return;
     if (const Event* replaced = memory_copy_->find(row->event_no))
       forget(replaced->id);  // INSERT OR REPLACE has deleted it without firing the trigger.
     synced_rows_[id] = *row;
-    if (!ids_with_create_time_.contains(id)) row->create_time = created;
-    if (row->next_retry_time == row->update_time) row->next_retry_time = now;  // "At once", by the writer's clock.
+    row->create_time = created.value_or(create_time_of(*row, written.inserted));
+    if (row->next_retry_time) row->next_retry_time = written.scheduled.test_time_of(*row->next_retry_time);
+    const bool is_due_time_moved = row->next_retry_time != synced_rows_[id].next_retry_time;
     row->update_time = now;
     if (row->publish_status == Status::in_progress) row->lock_until = now;  // Its relay is gone.
     memory_copy_->table.insert(std::make_unique<MemoryTable::Row>(MemoryTable::Row{std::move(*row)}));
     memory_copy_->by_number.emplace(memory_copy_->table.at(id).event_no, &memory_copy_->table.at(id));
     memory_copy_->last_id = std::max(memory_copy_->last_id, id);
-    memory_copy_->table.changed_ids->erase(id);
+    // A moved due time goes back into the row, or the row's next change would start the delay again.
+    if (is_due_time_moved)
+      memory_copy_->table.changed_ids->insert(id);
+    else
+      memory_copy_->table.changed_ids->erase(id);
+  }
+
+  /// A writer that names no create_time stamps it like update_time. Such an event gets exactly the test's time.
+  [[nodiscard]] static Timestamp create_time_of(const Event& row, const detail::ClockReadings& inserted) {
+    return row.create_time == row.update_time ? inserted.test : inserted.test_time_of(row.create_time);
   }
 
   void forget(std::int64_t id) {
@@ -182,8 +222,6 @@ class OutboxMirror {
 
   sqlite3* connection_;
   std::shared_ptr<MemoryDatabase> memory_copy_;
-  /// These events were appended with a create_time. All others get that of the relay's clock.
-  IdSet ids_with_create_time_;
   // The rest is as of the last sync().
   std::map<std::int64_t, Event> synced_rows_;
   std::string synced_rules_;

@@ -16,7 +16,7 @@ namespace waybill::testing {
 class SqliteTestRelay : public TestRelay {
  public:
   /// Creates Waybill's tables unless they exist, and gives the database the preset and the rules of `options`. Adds a
-  /// temporary table and temporary triggers to the connection. Throws ConfigError and StorageError.
+  /// temporary table, temporary triggers and two SQL functions to the connection. Throws ConfigError and StorageError.
   explicit SqliteTestRelay(sqlite3* connection, const TestRelayOptions& options = {})
       : TestRelay(options, mirror_of(connection, options)) {}
   SqliteTestRelay(const SqliteTestRelay&) = delete;

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "waybill/backends/detail/test_time.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/backends/memory_inbox.hpp"
 #include "waybill/backends/recording_destination.hpp"
@@ -26,6 +27,9 @@
 
 namespace waybill::testing {
 
+/// A TestRelay's clock starts so far ahead that none of its times can be taken for one of the machine's clock.
+inline constexpr Timestamp kRelayStartTime{Day{std::chrono::year{2150} / 1 / 1}};
+
 /// The first five options are those of HandlerRelayOptions. They have the same defaults, and the store's rules override
 /// them in the same way.
 struct TestRelayOptions {
@@ -34,7 +38,9 @@ struct TestRelayOptions {
   DeadHead dead_head{DeadHead::block};
   RetryPolicy retry{};  ///< Its jitter is left out, so that each delay is exact.
   std::size_t batch{100};
-  Timestamp start{kStartTime};        ///< What the clock shows at first.
+  /// What the clock shows at first. An event's times before the year 2100 count as the machine's, and are moved to this
+  /// clock: "in 30 minutes" stays that. While this clock itself is before 2100, no time is moved.
+  Timestamp start{kRelayStartTime};
   std::size_t max_attempts{100'000};  ///< One run that claims events more often than this throws EndlessRun.
   std::string preset{};               ///< The store gets this preset: `production` or `device`.
   RuleValues rules{};                 ///< It also gets these rules, such as `{{"max_events", "100"}}`.
@@ -141,7 +147,9 @@ class TestRelay {
 
   [[nodiscard]] static Backing in_memory(const TestRelayOptions& options) {
     const auto clock = std::make_shared<ManualClock>(options.start);
-    const Store store([database = make_memory_database({.clock = clock})] { return make_memory_repository(database); });
+    const Store store([database = make_memory_database({.clock = clock})] {
+      return std::make_unique<detail::TestTimeRepository>(make_memory_repository(database));
+    });
     change_rules(*store.connect(), rules_of(options));
     return {clock, store};
   }
