@@ -90,8 +90,34 @@ TEST_CASE("a driver's address of SQLite names the same file") {
        {"file:a%41.db?_pragma=busy_timeout(5)&_pragma=locking_mode(NORMAL)&_txlock=immediate&mode=rwc", "sqlite:aA.db"},
        {"file://localhost/a.db?_fk=1&cache=shared&table=t", "sqlite:/a.db?table=t"},
        {"file:./dev.db?connection_limit=1", "sqlite:./dev.db"}});
-  for (const char* text : {"jdbc:sqlite:", "jdbc:sqlite::memory:", "jdbc:sqlite::resource:a.db", "file:a?mode=memory"})
-    CHECK_THROWS_WITH(Url::parse(detail::as_store_url(text)), Catch::Contains("keep it in a file"));
+}
+
+TEST_CASE("each spelling of an in-memory or temporary SQLite database is refused with the same advice") {
+  for (const char* text : {"sqlite::memory:",
+                           "sqlite::memory:?preset=device",
+                           "sqlite:%3Amemory:",
+                           ":memory:",
+                           "sqlite://:memory:",
+                           "sqlite:///:memory:",
+                           "sqlite+aiosqlite:///:memory:",
+                           "sqlite3::memory:",
+                           "sqlite:",
+                           "sqlite://",
+                           "sqlite:file:",
+                           "sqlite:file::memory:",
+                           "sqlite:file:a?mode=memory",
+                           "file:",
+                           "file::memory:?cache=shared",
+                           "file:a?mode=memory",
+                           "file:/a?vfs=memdb",
+                           "jdbc:sqlite:",
+                           "jdbc:sqlite::memory:",
+                           "jdbc:sqlite::resource:a.db"}) {
+    CAPTURE(text);
+    CHECK_THROWS_WITH(Url::parse(detail::as_store_url(text)), Catch::Contains("the store memory:, or SqliteTestRelay"));
+  }
+  for (const char* text : {"memory:", "sqlite:memory", "sqlite:./:memory:", "sqlite:/a/:memory:", "sqlite:file:a.db"})
+    CHECK_NOTHROW(Url::parse(text));
 }
 
 TEST_CASE("a URL that is not clearly a driver's, or can't be translated, is left unchanged") {

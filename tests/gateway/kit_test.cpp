@@ -3,6 +3,7 @@
 #include <SQLiteCpp/SQLiteCpp.h>
 
 #include "support/catch.hpp"
+#include "waybill/backends/open.hpp"
 #include "waybill/backends/sqlite_testing.hpp"
 
 namespace waybill::test {
@@ -99,6 +100,14 @@ TEST_CASE_METHOD(Shop, "a reminder written in SQL comes due on the test's clock"
 TEST_CASE_METHOD(Shop, "a connection can still append after its test relay is gone") {
   { const testing::SqliteTestRelay second(database.getHandle()); }
   CHECK(append(paid("late")) == AppendStatus::inserted);
+}
+
+TEST_CASE("a store in SQLite's memory is refused with a pointer to the test kit") {
+  CHECK_THROWS_WITH(init_store("sqlite::memory:"), Catch::Contains("SqliteTestRelay"));
+  SqliteOptions options;
+  options.path = GENERATE(":memory:", "", "file:a?mode=memory");
+  options.mode = OpenMode::create;
+  CHECK_THROWS_WITH(open_sqlite(options), Catch::Contains("SqliteTestRelay"));
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ namespace survey {
 
 std::unique_ptr<ISurveyedDatabase> connect_for_survey(const Url& url, [[maybe_unused]] const OpenContext& context) {
 #ifdef WAYBILL_WITH_SQLITE
-  if (url.scheme == "sqlite" && url.path != ":memory:") return surveyed_sqlite(url, context);
+  if (url.scheme == "sqlite") return surveyed_sqlite(url, context);
 #endif
 #ifdef WAYBILL_WITH_MYSQL
   if (url.scheme == "mysql" || url.scheme == "mariadb") return surveyed_mysql(url, context);

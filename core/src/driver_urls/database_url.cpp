@@ -12,7 +12,9 @@
 
 #include "ascii.hpp"
 #include "secret.hpp"
+#include "waybill/detail/sqlite_in_memory.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/url.hpp"
 
 namespace waybill {
 namespace {
@@ -41,14 +43,22 @@ std::string escaped_for_url(std::string_view text, std::string_view special) {
   return escaped;
 }
 
+/// Knows the name by itself, and behind `sqlite:`, Rails's `sqlite3:` and SQLAlchemy's `sqlite+DRIVER:`.
+bool names_sqlite_in_memory(std::string_view text) {
+  if (text == ":memory:" || text.starts_with(":memory:?")) return true;
+  std::string_view scheme = detail::cut_word(text, ':');
+  return matches_any_choice(detail::cut_word(scheme, '+'), "sqlite|sqlite3") &&
+         detail::is_sqlite_in_memory(percent_decode(text).value_or(std::string{text}));
+}
+
 /// Reads what follows `jdbc:sqlite:`, which is a path without escapes, or SQLite's own `file:` URI.
 StandardUrl convert_jdbc_sqlite_url(std::string_view text) {
   const bool is_uri = strip_scheme_prefix(text, "file");
   if (is_uri && text.starts_with("//localhost/")) text.remove_prefix(text.find('/', 2));
   const std::string_view path = text.substr(0, text.find('?'));
   const std::string_view query = text.substr(path.size());
-  if (path.empty() || path.starts_with(':') || query.find("mode=memory") != std::string_view::npos)
-    return {.objection = "only the application's own driver can reach this database; keep it in a file"};
+  // The driver copies a `:resource:` to a temporary file.
+  if (path.starts_with(':') || detail::is_sqlite_in_memory(text)) return {.objection = detail::kSqliteNeedsFile};
   const std::string front =
       is_uri ? std::string{path} : (path.starts_with("//") ? "//" : "") + escaped_for_url(path, "");
   return {"sqlite:" + front + std::string{query}, UrlDialect::jdbc};
@@ -123,6 +133,7 @@ bool is_database_scheme(std::string_view scheme) {
 }
 
 StandardUrl in_standard_form(std::string_view text) {
+  if (names_sqlite_in_memory(text)) return {.objection = detail::kSqliteNeedsFile};
   if (auto url = convert_go_mysql_dsn(text)) return {std::move(*url), UrlDialect::go};
   std::string_view rest = text;
   const bool is_jdbc = text.starts_with("jdbc:");

@@ -79,7 +79,8 @@ struct SqliteOptions {
   bool trusts_clean_stop{false};
 };
 
-/// Throws StorageError: `schema` (no tables, old, future), `corrupt`, `denied`, `unavailable`, `busy`.
+/// Throws StorageError: `schema` (no tables, old, future), `corrupt`, `denied`, `unavailable`, `busy`. Throws
+/// ConfigError for an in-memory or temporary database.
 [[nodiscard]] std::unique_ptr<IEventRepository> open_sqlite(const SqliteOptions& options);
 /// `sqlite:PATH?options` -> options. Throws ConfigError.
 [[nodiscard]] SqliteOptions sqlite_options(const Url& url, const OpenContext& context);
