@@ -15,7 +15,8 @@ from transcripts import steps_of
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
 MANUAL = ROOT / "docs"
-GUIDES = [ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md"]
+CHANGELOG = ROOT / "CHANGELOG.md"
+GUIDES = [CHANGELOG, ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md"]
 LINK = re.compile(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)")
 SOURCE = re.compile(rf"`((?:{'|'.join(FOLDERS)}|src|include|waybill)/[\w./@-]+)[` ]")
 PAGE = re.compile(r"(?:(?<![\w/-])|(?<=waybill/)|(?<=\./))(docs/[\w/-]+\.md)(?:#([\w-]+))?")
@@ -47,7 +48,7 @@ def check_page(page):
                 yield f"{where}: {path} is not installed with the manual; name it in a code span instead"
             elif anchor and anchor not in anchors(target):
                 yield f"{where}: no heading {path}#{anchor}"
-        for path in SOURCE.findall(line):
+        for path in SOURCE.findall(line) if page != CHANGELOG else ():  # That names files which are gone.
             # A name without a suffix may stand for a header and its source.
             if not any((base / name).exists() for base in bases for name in (path, f"{path}.hpp")):
                 yield f"{where}: no file {path}"

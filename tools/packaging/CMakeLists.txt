@@ -9,6 +9,7 @@ install(FILES systemd/waybill.conf DESTINATION lib/sysusers.d COMPONENT command)
 install(FILES monitoring/alerts.yml monitoring/grafana.json DESTINATION share/waybill/monitoring COMPONENT command)
 # The alerts lead here.
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION share/doc/waybill COMPONENT command)
+install(FILES "${PROJECT_SOURCE_DIR}/CHANGELOG.md" DESTINATION share/doc/waybill COMPONENT command)
 
 # Decided when installing, since `cmake --install --prefix` and cpack have prefixes of their own: /etc belongs to /usr
 # alone, and a file that is there may have been edited.
