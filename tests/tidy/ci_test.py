@@ -25,10 +25,10 @@ class Ci(unittest.TestCase):
         for name in (".ci/run", "tests/subjects.txt"):
             (self.root / name).parent.mkdir()
             shutil.copy(ROOT / name, self.root / name)
-        (self.root / "tools").mkdir()
-        for name in ("test", "lint", "site", "device"):
-            (self.root / "tools" / name).write_text(TOOL)
-            (self.root / "tools" / name).chmod(0o755)
+        for name in ("tools/test", "tools/lint", "tools/site", "tools/device", "tests/tidy/compile_alone.py"):
+            (self.root / name).parent.mkdir(exist_ok=True)
+            (self.root / name).write_text(TOOL)
+            (self.root / name).chmod(0o755)
         self.call("git", "init", "--quiet").check_returncode()
         self.now = 1_700_000_000
         self.commit()

@@ -16,6 +16,7 @@
 #include "history.hpp"
 #include "queue.hpp"
 #include "scans.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill/detail/notes.hpp"
 
 namespace waybill::subscribed {

@@ -3,6 +3,7 @@
 
 #include "postgres/log/postgres_sql.hpp"
 
+#include "postgres/postgres_connection.hpp"
 #include "postgres/postgres_dialect.hpp"
 #include "postgres/postgres_schema.hpp"
 
