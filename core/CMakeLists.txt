@@ -3,9 +3,11 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
 waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint error event event_no
-  event_repository janitor lifecycle limits long_texts memory_budget options origin owner product_layouts
+  janitor lifecycle limits long_texts memory_budget options origin owner product_layouts
   published quoting redaction retry_policy routing shared_library snowflake subscription_tables table_model text_file
   time url wait wording writer_findings)
+waybill_sources_in(waybill_core src/store ages claim_selector clock_watch default_services event_repository store_logic
+  store_services)
 waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
@@ -39,7 +41,8 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   # some of which take a timespec.
   target_compile_definitions(waybill_core PUBLIC _FILE_OFFSET_BITS=64 _TIME_BITS=64)
 endif()
-waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures explain_event health holdups inspection
+waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
+  activity counts cures explain_event health holdups inspection
   verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry /url /error /lease change_log

@@ -93,7 +93,7 @@ if(WAYBILL_WITH_SQLITE)
   endif()
   waybill_fuzzer(sqlite_file LIBS waybill::backends SQLiteCpp)
   set(contract "${PROJECT_SOURCE_DIR}/tests/contract")
-  waybill_fuzzer(commands LIBS waybill::backends SQLiteCpp nlohmann_json::nlohmann_json rapidcheck
+  waybill_fuzzer(commands LIBS waybill::backends waybill_manual_store SQLiteCpp nlohmann_json::nlohmann_json rapidcheck
     SOURCES ${contract}/describe.cpp ${contract}/random_commands.cpp ${contract}/store_under_test.cpp ${contract}/twins.cpp)
   target_compile_definitions(waybill_fuzz_commands PRIVATE WAYBILL_WITH_SQLITE=1)
 endif()

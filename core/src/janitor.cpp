@@ -16,6 +16,7 @@
 #include "admin/late_retention.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/removal_rules.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
@@ -66,7 +67,7 @@ Timestamp cleaner_lease_end(const std::string& text) {
 
 /// Repeats `step` until it does nothing or `rest` returns false, and adds its results to `total`. Steps grow while they
 /// are quicker than the pace wants, and shrink otherwise. The caller may change `pace` between steps.
-void run_in_adaptive_steps(IDeliveryStore& clock, const CleanupPace& pace, std::size_t& total,
+void run_in_adaptive_steps(IEventRepository& clock, const CleanupPace& pace, std::size_t& total,
                            const Janitor::Rest& rest, const std::function<std::size_t(std::size_t)>& step) {
   for (std::size_t most = kMinItemsPerStep;;) {
     const Timestamp begun = clock.now();
@@ -84,11 +85,10 @@ void run_in_adaptive_steps(IDeliveryStore& clock, const CleanupPace& pace, std::
 
 Janitor::Janitor(IEventRepository& store, RetentionCleanerOptions options, Rest rest)
     : store_(store),
-      store_maintenance_(store.care()),
       options_(std::move(options)),
       pause_between_steps_(std::move(rest)),
       lease_entry_name_(cleaner_lease_entry_name(options_.retention)) {
-  if (store_maintenance_ != nullptr) store_maintenance_->work_in_background();
+  store_.services().work_in_background();
 }
 
 RetentionCleanerReport Janitor::pass() {
@@ -107,9 +107,8 @@ RetentionCleanerReport Janitor::pass() {
   attempt([&] { remove(Removal::purge, report.purged); });
   attempt([&] { remove(Removal::archive, report.archived); });
   const Rest rest = [this](Duration pause) { return pause_and_renew_lease(pause); };
-  const auto shrink = [this](std::size_t most) { return store_maintenance_->return_space(most); };
-  if (store_maintenance_ != nullptr)
-    attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
+  const auto shrink = [this](std::size_t most) { return store_.services().return_space(most); };
+  attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
   attempt([&] { roll_up_daily_counts(report.days); });  // Last, because only this knows when its step is the last one.
   if (report.errors.empty()) return report;
   admin::record_maintenance_failure(store_, options_.retention, report.errors.front().what());
@@ -172,12 +171,10 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   const std::optional<Duration> first_age = current_retention_age(removal);
   if (!first_age) return;
   const Timestamp before = store_.now() - *first_age;
-  if (store_maintenance_ != nullptr) {
-    // A read comes first, so that a pass with nothing to remove does not write the lease for it.
-    if (!store_maintenance_->has_undated() && store_maintenance_->count_due(removal, before, 1) == 0) return;
-    is_pass_ended_ = !acquire_or_renew_lease();
-    if (is_pass_ended_) return;
-  }
+  // A read comes first, so that a pass with nothing to remove does not write the lease for it.
+  if (!store_.services().has_undated() && store_.services().count_due(removal, before, 1) == 0) return;
+  is_pass_ended_ = !acquire_or_renew_lease();
+  if (is_pass_ended_) return;
   CleanupPace pace = kGentlePace;
   int steps = 0;
   const Rest rest = [this](Duration pause) { return pause_and_renew_lease(pause); };
@@ -195,20 +192,15 @@ void Janitor::remove(Removal removal, std::size_t& total) {
 void Janitor::roll_up_daily_counts(std::size_t& total) {
   constexpr std::size_t kDaysAtOnce = 4;
   constexpr int kMostSteps = 100;  // days may change as fast as they are counted
-  try {
-    for (int step = 0; store_has_daily_counts_ && step < kMostSteps; ++step) {
-      const Timestamp begun = store_.now();
-      const RollupResult result = store_.rollup(kDaysAtOnce);
-      const Duration took = store_.now() - begun;
-      total += result.days;
-      if (result.more && pause_and_renew_lease(kGentlePace.pause_after_step(took))) continue;
-      // A drain waits for the end of its pass, so no pause follows the last step.
-      if (!result.more && result.days != 0) (void)acquire_or_renew_lease();
-      return;
-    }
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::invalid || store_maintenance_ != nullptr) throw;
-    store_has_daily_counts_ = false;  // A store of the user's need not keep daily counts.
+  for (int step = 0; step < kMostSteps; ++step) {
+    const Timestamp begun = store_.now();
+    const RollupResult result = store_.rollup(kDaysAtOnce);
+    const Duration took = store_.now() - begun;
+    total += result.days;
+    if (result.more && pause_and_renew_lease(kGentlePace.pause_after_step(took))) continue;
+    // A drain waits for the end of its pass, so no pause follows the last step.
+    if (!result.more && result.days != 0) (void)acquire_or_renew_lease();
+    return;
   }
 }
 

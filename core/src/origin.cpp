@@ -14,6 +14,7 @@
 #include <unordered_set>
 
 #include "codec/envelope.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill {
@@ -123,17 +124,11 @@ class EventNumberAssigner {
  private:
   void load_stored_events(IEventRepository& store, std::span<const std::string> numbers) {
     if (numbers.empty()) return;
-    const auto keep = [this](Event& event) {
+    for (Event& event : store.services().find_all(numbers)) {
       NewEvent& holder = stored_events_by_number_[event.event_no];
       holder.create_time = event.create_time;
       static_cast<EventContent&>(holder) = std::move(event);
-    };
-    if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
-      for (Event& event : shared->find_all(numbers)) keep(event);
-      return;
     }
-    for (const std::string& number : numbers)
-      if (auto event = store.find(number)) keep(*event);
   }
 
   [[nodiscard]] const NewEvent* stored_event_with_number(const std::string& number) const {

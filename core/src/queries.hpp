@@ -1,6 +1,5 @@
 #pragma once
-// Filters and helpers for reading events, shared by the default methods of the store interfaces and by the operator's
-// commands.
+// Filters and helpers for reading events, shared by the services of stores and by the operator's commands.
 
 #include <algorithm>
 
@@ -8,13 +7,13 @@
 
 namespace waybill {
 
-/// Returns the filter for the backlog: the events that are neither finished nor dead.
-[[nodiscard]] inline EventFilter unfinished_events() {
+[[nodiscard]] inline EventFilter events_with(std::vector<Status> statuses) {
   EventFilter filter;
-  filter.statuses = {Status::pending, Status::in_progress, Status::failed};
-  filter.dead = false;
+  filter.statuses = std::move(statuses);
   return filter;
 }
+
+[[nodiscard]] inline EventFilter finished_events() { return events_with({Status::succeeded, Status::cancelled}); }
 
 /// Returns whether the event's first attempt has a time of its own, and has not ended. An attempt overwrites that time.
 [[nodiscard]] inline bool is_scheduled(const Event& event) {
@@ -27,19 +26,39 @@ namespace waybill {
   return is_scheduled(event) ? event.next_retry_time.value_or(event.create_time) : event.create_time;
 }
 
-/// Works like IEventQueries::scan(), with `query(page)` for the events of each page.
-template <class Query>
-void scan_by_pages(Page page, const SummaryVisitor& visit, Query query) {
+/// Passes the events of a page of any size to `visit`, without their payloads, until that returns false. They are read
+/// in small parts, each by `query(part)`.
+template <class Visit, class Query>
+void visit_by_pages(Page page, Visit visit, Query query) {
   constexpr std::size_t kAtOnce = 500;
   page.payloads = false;
   for (std::size_t left = page.limit; left > 0; left -= page.limit) {
     page.limit = std::min(left, kAtOnce);
-    const std::vector<Event> events = query(page);
-    for (const Event& event : events)
-      if (!visit(glance_at(event))) return;
+    std::vector<Event> events = query(page);
+    if (!events.empty()) page.after_id = events.back().id;
+    for (Event& event : events)
+      if (!visit(event)) return;
     if (events.size() < page.limit) return;
-    page.after_id = events.back().id;
   }
+}
+
+/// Works like IEventRepository::scan(), with `query(page)` for the events of each page.
+template <class Query>
+void scan_by_pages(Page page, const SummaryVisitor& visit, Query query) {
+  visit_by_pages(
+      page, [&](const Event& event) { return visit(glance_at(event)); }, query);
+}
+
+/// Passes all events that match to `visit`, by rising id and without their payloads, until that returns false.
+inline void visit_events(IEventRepository& store, const EventFilter& filter, const std::function<bool(Event&)>& visit) {
+  visit_by_pages({SIZE_MAX, false, {}}, std::cref(visit), [&](const Page& part) { return store.query(filter, part); });
+}
+
+inline void for_each_event(IEventRepository& store, const EventFilter& filter, const std::function<void(Event&)>& use) {
+  visit_events(store, filter, [&](Event& event) {
+    use(event);
+    return true;
+  });
 }
 
 }  // namespace waybill

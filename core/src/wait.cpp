@@ -41,12 +41,23 @@ std::optional<Duration> length_if_ahead(const Wait& wait, Timestamp now) noexcep
   return std::max(wait.end - start, Duration{0});
 }
 
-std::optional<Duration> length_if_ahead(const Event& event, Timestamp now) noexcept {
+std::optional<Wait> wait_of(const Event& event) noexcept {
   const auto end = event.publish_status == Status::in_progress ? event.lock_until : event.next_retry_time;
   if (!end || is_final(event.publish_status) || is_dead(event)) return std::nullopt;
-  Wait wait{event.publish_status, *end, event.update_time, event.last_publish_time, event.fail_reason.has_value()};
-  if (may_be_local_time(wait, now)) wait.changed.reset();
-  return length_if_ahead(wait, now);
+  return Wait{event.publish_status, *end, event.update_time, event.last_publish_time, event.fail_reason.has_value()};
+}
+
+void set_wait(Event& event, const Wait& wait) noexcept {
+  (wait.status == Status::in_progress ? event.lock_until : event.next_retry_time) = wait.end;
+  event.update_time = wait.changed.value_or(event.update_time);
+  event.last_publish_time = wait.claimed;
+}
+
+std::optional<Duration> length_if_ahead(const Event& event, Timestamp now) noexcept {
+  std::optional<Wait> wait = wait_of(event);
+  if (!wait) return std::nullopt;
+  if (may_be_local_time(*wait, now)) wait->changed.reset();
+  return length_if_ahead(*wait, now);
 }
 
 bool may_be_local_time(const Wait& wait, Timestamp now) noexcept {

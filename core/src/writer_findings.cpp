@@ -2,22 +2,21 @@
 
 #include "waybill/writer_findings.hpp"
 
+#include "waybill/detail/store_services.hpp"
 #include "waybill/error.hpp"
-#include "waybill/store_care.hpp"
 
 namespace waybill {
 
-std::vector<Finding> writer_findings(IEventUpkeep& store) {
+std::vector<Finding> writer_findings(IEventRepository& store) {
   try {
-    IStoreMaintenance* maintenance = store.care();
-    return maintenance != nullptr ? maintenance->writer_findings() : std::vector<Finding>{};
+    return store.services().writer_findings();
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;
     return {};
   }
 }
 
-void log_writer_findings(IEventUpkeep& store, const LogSink& log) {
+void log_writer_findings(IEventRepository& store, const LogSink& log) {
   if (!log) return;
   try {
     for (const Finding& finding : writer_findings(store))

@@ -1,7 +1,7 @@
 // How `init` and its script begin to copy a table without a status, while the application keeps writing.
 
 #include "adopted/command.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -50,7 +50,7 @@ TEST_CASE_METHOD(FirstCopies, "init's script misses no row that is committed bet
   Numbers expected{"note:old", "note:meanwhile", "note:gone"};
   if (model.skip_existing) expected.erase(expected.begin());
   const auto store = shop->open(model);
-  CHECK(store->care()->writer_findings().empty());
+  CHECK(store->services().writer_findings().empty());
   CHECK(deliver_all(*store) == expected);
 }
 

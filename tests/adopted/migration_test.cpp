@@ -1,7 +1,7 @@
 // The application migrates an adopted table, most often one without a status, whose rows a trigger copies.
 
 #include "adopted/shop.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -44,7 +44,8 @@ class WithMigrations : public Shops {
   }
   std::string warnings() {
     std::string all;
-    for (const Finding& one : this->shop->open(model)->care()->writer_findings()) all += one.detail + "; " + one.advice;
+    for (const Finding& one : this->shop->open(model)->services().writer_findings())
+      all += one.detail + "; " + one.advice;
     return all;
   }
 

@@ -1,7 +1,7 @@
 // Tables whose status, key or names are unusual, and tables that have no status at all.
 
 #include "adopted/command.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -151,12 +151,12 @@ TEST_CASE_METHOD(WithoutStatus,
   drop_trigger();
   write("a");
   const auto store = shop->open(model);
-  CHECK_THAT(store->care()->writer_findings().at(0).detail, Contains("has no trigger"));
+  CHECK_THAT(store->services().writer_findings().at(0).detail, Contains("has no trigger"));
   CHECK(deliver_all(*store) == Numbers{"news:old", "news:a"});
   write("b");
   model.skip_existing = true;  // which holds for the first init only
   const auto mended = shop->adopt(model);
-  CHECK(mended->care()->writer_findings().empty());
+  CHECK(mended->services().writer_findings().empty());
   CHECK(deliver_all(*mended) == Numbers{"news:b"});
 }
 

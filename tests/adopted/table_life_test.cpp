@@ -4,9 +4,9 @@
 #include "support/subscribers.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
-#include "waybill/store_care.hpp"
 
 namespace waybill::test {
 namespace {
@@ -243,15 +243,15 @@ TEST_CASE_METHOD(Parcels, "two filters on one table have separate attempts, meta
   CHECK(ada->find("parcel:1").value().retry_count == 1);
   CHECK(bo->purge(bo->now(), 10) == 1);
   CHECK(ada->stats({}).purged == 0);
-  CHECK(bo->care()->writer_findings().empty());
+  CHECK(bo->services().writer_findings().empty());
 
   TableModel edited = tenant("ada");
   edited.filter += " OR t.who = 'cy'";
-  CHECK_THAT(shop->open(edited)->care()->writer_findings().at(0).advice, Contains("waybill init"));
+  CHECK_THAT(shop->open(edited)->services().writer_findings().at(0).advice, Contains("waybill init"));
   const auto widened = shop->adopt(edited);
   CHECK(widened->note("paused") == "all");
   CHECK(widened->find("parcel:1").value().retry_count == 1);
-  CHECK(widened->care()->writer_findings().empty());
+  CHECK(widened->services().writer_findings().empty());
 }
 
 TEST_CASE_METHOD(InAllShops, "the job table biz_message_event enforces max_events by rejecting or dropping jobs") {

@@ -6,7 +6,7 @@
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "support/skip.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -110,7 +110,7 @@ TEST_CASE_METHOD(ReadOnly, "read-only: on a read-only mount") {
     CHECK(store->query({}, {}).size() == 3);
     CHECK(store->find("E1").has_value());
     CHECK(code_of([&] { append(*store, make_event("E4")); }) == ErrorCode::denied);
-    CHECK(store->care()->writer_findings().at(0).name == "read-only");
+    CHECK(store->services().writer_findings().at(0).name == "read-only");
   }
   CHECK(code_of([&] { (void)file.open(); }) == ErrorCode::denied);
   CHECK(code_of([&] { (void)file.create(); }) == ErrorCode::denied);

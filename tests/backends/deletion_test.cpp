@@ -5,8 +5,8 @@
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
 #include "backends/without_dbstat.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/rules.hpp"
-#include "waybill/store_care.hpp"
 
 namespace waybill::test {
 namespace {
@@ -161,7 +161,7 @@ TEST_CASE("a background purge uses larger transactions when the application inse
   SQLite::Database application = file.other_program();
   application.exec("UPDATE biz_outbox_event SET publish_status = 2");
   file.clock->advance(2h);
-  store->care()->work_in_background();
+  store->services().work_in_background();
   SQLite::Statement insert(application, R"(
       INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source,
                                     publish_channel, event_payload)

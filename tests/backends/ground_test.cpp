@@ -6,7 +6,7 @@
 #include "backends/fault_vfs.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "support/skip.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -84,7 +84,8 @@ TEST_CASE("a read-only remount causes transient errors, and the store delivers a
     disk.heal();
   }
   CHECK_THAT(storage_error_of([&] { append(*file.open(), make_event("E2")); }).what(), Contains("read-only"));
-  CHECK(file.open(OpenMode::read_only)->care()->writer_findings().empty());  // Others may write through another mount.
+  CHECK(
+      file.open(OpenMode::read_only)->services().writer_findings().empty());  // Others may write through another mount.
   REQUIRE(::umount2(covered.c_str(), MNT_DETACH) == 0);
   CHECK(deliver_all(*store) == Numbers{"E1"});
 }

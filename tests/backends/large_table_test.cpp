@@ -8,8 +8,7 @@
 #include "support/text.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/notes.hpp"
-#include "waybill/detail/overdue_rows.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test::large_table {
 namespace {
@@ -66,7 +65,7 @@ class LargeTable {
   static constexpr Duration kKept = 240h;
   static constexpr int kRows = 8000;
 
-  LargeTable() { store->care()->work_in_background(); }
+  LargeTable() { store->services().work_in_background(); }
 
   [[nodiscard]] std::string ago(Duration age) const {
     return std::to_string((file.clock->now() - age).time_since_epoch().count());
@@ -96,9 +95,7 @@ class LargeTable {
   int rows_of_purge() {
     return reads.during([this] { return purge(); });
   }
-  std::size_t overdue(Removal removal) {
-    return dynamic_cast<detail::IOverdueRows&>(*store->care()).sample_overdue(removal, limit(), 100);
-  }
+  std::size_t overdue(Removal removal) { return store->services().sample_overdue(removal, limit(), 100); }
   /// Updates the daily counts, and returns their sum.
   std::uint64_t counted() {
     while (store->rollup(100).more) continue;
@@ -151,7 +148,7 @@ TEST_CASE_METHOD(LargeTable, "old events that a subscription still needs do not 
   REQUIRE(Subscriptions(*store).add(subscription_named("billing")));
   add_rows();
   make_old("id <= 10");
-  CHECK(store->care()->count_due(Removal::purge, limit(), 1) == 0);
+  CHECK(store->services().count_due(Removal::purge, limit(), 1) == 0);
   file.clock->advance(1min);
   CHECK(rows_of_purge() == 1000);
   CHECK(store->find("1"));
@@ -229,11 +226,10 @@ TEST_CASE("maintenance purges an existing table, also one whose keys can't be di
             "(2, '2', 'PAID', '{}', 'PENDING', 0, '2020-01-01 00:00:00', '2020-01-01 00:00:00')");
   file.options.table = *known_table("outbox");
   const auto store = file.create();
-  store->care()->work_in_background();
+  store->services().work_in_background();
   const Timestamp limit = file.clock->now() - 1h;
-  CHECK(dynamic_cast<detail::IOverdueRows&>(*store->care()).sample_overdue(Removal::purge, limit, 100) ==
-        (key == "FLOAT" ? 0 : 1));
-  CHECK(store->care()->count_due(Removal::purge, limit, 1) == 1);
+  CHECK(store->services().sample_overdue(Removal::purge, limit, 100) == (key == "FLOAT" ? 0 : 1));
+  CHECK(store->services().count_due(Removal::purge, limit, 1) == 1);
   CHECK(store->purge(limit, 10) == 1);
   CHECK(store->purge(limit, 10) == 0);
 }

@@ -7,6 +7,7 @@
 
 #include "backends/ordered_world.hpp"
 #include "support/seed.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
 
 namespace waybill::test {
@@ -117,13 +118,13 @@ TEST_CASE("the order index is created before the file is too large for that", "[
   request.restriction = &restriction;
   REQUIRE(store->claim(request).events.empty());
   restriction = {.scope = ClaimRestriction::Scope::listed, .ids = {append(*store, make_event("E1")).id}};
-  CHECK_FALSE(store->write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
+  CHECK_FALSE(store->services().write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
   file.other_program().exec("CREATE TABLE large AS SELECT zeroblob(64 << 20)");
-  CHECK(store->write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
+  CHECK(store->services().write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
   request.ordering = Ordering::none;
   CHECK(store->claim(request).events.size() == 1);
   CHECK(order_indexes(file) == Numbers{"idx_outbox_order"});
-  CHECK_FALSE(store->write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
+  CHECK_FALSE(store->services().write_once_table()->read_unclaimed(restriction.ids, 0).needs_claim);
 }
 
 // --- Single cases ---

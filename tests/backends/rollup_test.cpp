@@ -5,7 +5,7 @@
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
 #include "support/sql_texts.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::test {
@@ -78,7 +78,7 @@ TEST_CASE("a lower id that is delivered between two rollups is counted on its da
   const bool by_ranges = GENERATE(false, true);
   const auto roll_up_afresh = [&] {
     const auto own = file.open();
-    if (by_ranges) own->care()->work_in_background();
+    if (by_ranges) own->services().work_in_background();
     for (int calls = 0; own->rollup(1).more;) REQUIRE(++calls < 10);
   };
   SQLite::Database database = file.other_program();

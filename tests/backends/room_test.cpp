@@ -13,8 +13,7 @@
 #include "support/rounds.hpp"
 #include "support/seed.hpp"
 #include "support/skip.hpp"
-#include "waybill/consuming_store.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -103,7 +102,7 @@ class BoundedDevice {
     if (way == Way::plain_sql)
       for (const NewEvent& event : events) insert(event);
     if (application->tryExec("COMMIT") != 0) throw StorageError(ErrorCode::full, application->getErrorMsg());
-    if (way == Way::plain_sql) store->care()->tend_file();
+    if (way == Way::plain_sql) store->services().tend_file();
   }
 
   std::optional<SqliteOutbox> outbox_;
@@ -237,9 +236,9 @@ TEST_CASE("room: the application's tables do not reduce the space that a source 
   BoundedDevice device("max_bytes=2MiB");
   REQUIRE(device.add(Way::store, 10, 10));
   device.add_samples(3000 * kKiB);
-  CHECK(device.store->consuming()->room(100) > 100);
+  CHECK(device.store->services().room(100) > 100);
   while (device.add(Way::store, 1, 5000)) continue;
-  CHECK(device.store->consuming()->room(5000) == 0);
+  CHECK(device.store->services().room(5000) == 0);
 }
 
 TEST_CASE("room: max_bytes in the job table biz_message_event purges delivered jobs and logs each dropped one") {
@@ -261,7 +260,7 @@ TEST_CASE("room: each drop at max_events is logged, by every way of appending") 
   BoundedDevice device("max_events=3&on_full=drop_oldest");
   REQUIRE(device.add(Way::store, 4, 10));
   REQUIRE(device.add(Way::outbox, 2, 10));
-  device.store->consuming()->append_dead(device.next_events(1, 10), Numbers{"unreadable"});
+  device.store->services().append_dead(device.next_events(1, 10), Numbers{"unreadable"});
   CHECK(device.stats().dropped == 4);
   CHECK(drops_in(device.file.log) == 4);
 
@@ -315,7 +314,7 @@ TEST_CASE("room: on a full disk, delivered events go first, and then the oldest 
   if (device.file.options.reserve == 0) return;  // Nothing has kept any room for delivery.
 
   CHECK(deliver_all(*device.store).size() == stats.of(Status::pending));
-  device.store->care()->tend_file();
+  device.store->services().tend_file();
   CHECK(device.add(way, 5, 8000));
 }
 
@@ -325,14 +324,14 @@ TEST_CASE("room: when another file fills the disk, only as many events are dropp
   BoundedDevice device("max_bytes=64MiB&on_full=drop_oldest", disk->path());
   for (int round = 0; round < 100; ++round) REQUIRE(device.add(Way::store, 5, 8000));
   const std::uint64_t waiting = device.stats().of(Status::pending);
-  device.store->care()->work_in_background();
+  device.store->services().work_in_background();
   for (int round = 0; round < 20; ++round) {
     fill_disk(device.file.folder());
     const bool is_taken = device.add(Way::store, 1, 8000);
     INFO(round << ": " << device.refusal);
     REQUIRE(is_taken);
-    device.store->care()->tend_file();
-    (void)device.store->care()->return_space(1000);
+    device.store->services().tend_file();
+    (void)device.store->services().return_space(1000);
   }
   CHECK(device.stats().of(Status::pending) > waiting * 2 / 3);
 }
@@ -356,7 +355,7 @@ TEST_CASE("room: a running relay keeps room on a full disk for a program that ru
   if (disk == nullptr) return skip("mounting is not allowed here");
   BoundedDevice device("max_bytes=64MiB&on_full=drop_oldest", disk->path());
   device.application->exec("PRAGMA wal_autocheckpoint = 0");
-  const std::shared_ptr<void> watch = device.store->care()->watch_file();
+  const std::shared_ptr<void> watch = device.store->services().watch_file();
   for (const NewEvent& event : device.next_events(300, 30'000))
     // On a busy machine the relay's thread may be late, so the program waits for it.
     REQUIRE(eventually([&] {
@@ -400,7 +399,7 @@ TEST_CASE("room: a program that inserts whenever the write lock is free does not
   });
   while (inserted * bytes < 12'000'000) {  // That is three times the disk.
     const std::size_t before = inserted;
-    device.store->care()->tend_file();
+    device.store->services().tend_file();
     insert_until_full();
     REQUIRE(inserted > before);
   }

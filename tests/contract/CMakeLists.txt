@@ -1,5 +1,5 @@
 # One suite for IEventRepository, run over every store of this build, and the differential test between them.
-waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_json waybill_virtual_time SOURCES
+waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohmann_json::nlohmann_json waybill_virtual_time SOURCES
   ages_test.cpp
   append_test.cpp
   buffer_test.cpp
@@ -47,10 +47,13 @@ waybill_test_program(contract LIBS waybill::backends nlohmann_json::nlohmann_jso
 target_include_directories(waybill_contract_tests PRIVATE "${PROJECT_SOURCE_DIR}/core/src")
 
 # Each case is a test for each database. The tag [local] keeps it from the servers, and [once] means that it chooses no
-# store. The cases of size are quick in memory only. On a server, a quick case leaves out the user's own table, which
+# store. Cases with [built-in] need subscriptions, write-once, an archive, limits, kept daily counts or a
+# history of attempts, so they leave out the example store of the manual.
+# The cases of size are quick in memory only. On a server, a quick case leaves out the user's own table, which
 # would double its cost; the differential test still compares that one with memory.
 waybill_cases(contract QUICK SPEC "[once]")
 waybill_cases(contract QUICK SPEC "~[once]" DATABASE memory)
+waybill_cases(contract QUICK SPEC "~[once]~[built-in]" DATABASE manual)
 if(WAYBILL_WITH_SQLITE)
   target_compile_definitions(waybill_contract_tests PRIVATE WAYBILL_WITH_SQLITE=1)
   waybill_cases(contract QUICK SPEC "~[once]~[large]" DATABASE sqlite)

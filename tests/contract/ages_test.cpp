@@ -5,7 +5,7 @@
 
 #include "contract/contract_fixture.hpp"
 #include "support/seed.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -27,6 +27,7 @@ TEST_CASE_METHOD(Replayed, "replay positions keep increasing across clock change
   for (int round = 0; round < 16; ++round) {
     clock().set(eras.at(static_cast<std::size_t>(random() % eras.size())) + round * 1s);
     if (random() % 2 == 0) reopen();
+    notice_clock();
     const std::string number = "E" + std::to_string(round);
     append(make_event(number));
     const Event event = claim_one(number);
@@ -60,13 +61,15 @@ TEST_CASE_METHOD(Contract,
   const Timestamp right = now() + 1h;
   clock().set(GENERATE(true, false) ? kUnsetClock : now() - 400 * 24h);
   reopen();
+  notice_clock();
   (void)add_in(Status::cancelled, "cancelled");
   clock().advance(50h);
   reopen();
+  notice_clock();
   (void)add_in(Status::succeeded, "delivered");
   clock().set(right);
   reopen();
-  if (IStoreCare* care = store->care()) CHECK(care->count_due(Removal::purge, now() - kThirtyDays, 10) == 1);
+  CHECK(store->services().count_due(Removal::purge, now() - kThirtyDays, 10) == 1);
   CHECK(store->purge(now() - kThirtyDays, 10) == 1);
   CHECK_FALSE(store->find("old"));
   clock().advance(kThirtyDays - 1min);

@@ -26,7 +26,7 @@ TEST_CASE_METHOD(Contract, "an event keeps the id that it is given, which no oth
   const std::int64_t ahead = append(make_event("first")).id + 1000;
   std::vector<NewEvent> events = make_events("e", 40);
   for (std::size_t at = 20; at < 30; ++at) events[at].id = ahead - static_cast<std::int64_t>(at);
-  if (!has_archive()) {
+  if (is_existing_table()) {
     CHECK_THROWS_AS(store->append(events), InvalidEvent);
     return;
   }
@@ -200,7 +200,7 @@ TEST_CASE_METHOD(Contract, "an event beyond the limits keeps its whole batch out
   CHECK(store->query({}, {}).empty());
 }
 
-TEST_CASE_METHOD(Contract, "the payload's limit is the store's own", "[append]") {
+TEST_CASE_METHOD(Contract, "the payload's limit is the store's own", "[append][built-in]") {
   StoreSettings settings;
   settings.limits.max_payload_bytes = 20;
   restart(settings);
@@ -212,7 +212,7 @@ TEST_CASE_METHOD(Contract, "the payload's limit is the store's own", "[append]")
   CHECK_THROWS_AS(store->append({&event, 1}), InvalidEvent);
 }
 
-TEST_CASE_METHOD(Archiving, "an archived number is still taken", "[append]") {
+TEST_CASE_METHOD(Archiving, "an archived number is still taken", "[append][built-in]") {
   const Event sent = add_in(Status::succeeded, "E1");
   clock().advance(1s);
   REQUIRE(store->archive(now(), 10) == 1);

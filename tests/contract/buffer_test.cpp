@@ -35,7 +35,7 @@ class Buffer : public Contract {
   Numbers all() { return numbers_of(store->query({}, {})); }
 };
 
-TEST_CASE_METHOD(Buffer, "a full buffer refuses the whole batch", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "a full buffer refuses the whole batch", "[buffer][local][built-in]") {
   bounded(3, false);
   append({"E1", "E2"});
   CHECK(is_full({"E3", "E4"}));
@@ -48,13 +48,13 @@ TEST_CASE_METHOD(Buffer, "a full buffer refuses the whole batch", "[buffer][loca
   CHECK(store->stats({}).dropped == 0);
 }
 
-TEST_CASE_METHOD(Buffer, "a duplicate finds room in a full buffer", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "a duplicate finds room in a full buffer", "[buffer][local][built-in]") {
   bounded(2, false);
   append({"E1", "E2"});
   CHECK(append(make_event("E1")).status == AppendStatus::duplicate);
 }
 
-TEST_CASE_METHOD(Buffer, "only unsettled events fill the buffer", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "only unsettled events fill the buffer", "[buffer][local][built-in]") {
   bounded(2, false);
   add_in(Status::succeeded, "E1");
   add_in(Status::cancelled, "E2");
@@ -65,7 +65,7 @@ TEST_CASE_METHOD(Buffer, "only unsettled events fill the buffer", "[buffer][loca
   append({"E5"});
 }
 
-TEST_CASE_METHOD(Buffer, "dead events fill the buffer until somebody ends them", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "dead events fill the buffer until somebody ends them", "[buffer][local][built-in]") {
   bounded(1, false);
   add_dead("E1");
   CHECK(is_full({"E2"}));
@@ -73,7 +73,7 @@ TEST_CASE_METHOD(Buffer, "dead events fill the buffer until somebody ends them",
   append({"E2"});
 }
 
-TEST_CASE_METHOD(Buffer, "the oldest are dropped, and counted", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "the oldest are dropped, and counted", "[buffer][local][built-in]") {
   bounded(3, true);
   append({"E1", "E2", "E3"});
   append({"E4", "E5"});
@@ -86,7 +86,7 @@ TEST_CASE_METHOD(Buffer, "the oldest are dropped, and counted", "[buffer][local]
   CHECK(store->stats({}).dropped == 3);
 }
 
-TEST_CASE_METHOD(Buffer, "what was dropped may come again", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "what was dropped may come again", "[buffer][local][built-in]") {
   bounded(1, true);
   append({"E1"});
   append({"E2"});
@@ -94,7 +94,7 @@ TEST_CASE_METHOD(Buffer, "what was dropped may come again", "[buffer][local]") {
   CHECK(all() == Numbers{"E1"});
 }
 
-TEST_CASE_METHOD(Buffer, "dropping passes events in progress and finished ones", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "dropping passes events in progress and finished ones", "[buffer][local][built-in]") {
   bounded(2, true);
   add_in(Status::succeeded, "E1");
   add_in(Status::in_progress, "E2");
@@ -104,7 +104,8 @@ TEST_CASE_METHOD(Buffer, "dropping passes events in progress and finished ones",
   CHECK(store->stats({}).dropped == 1);
 }
 
-TEST_CASE_METHOD(Buffer, "events in progress that hold every place push out no new event", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "events in progress that hold every place push out no new event",
+                 "[buffer][local][built-in]") {
   bounded(2, true);
   add_in(Status::in_progress, "E1");
   add_in(Status::in_progress, "E2");
@@ -119,7 +120,7 @@ TEST_CASE_METHOD(Buffer, "events in progress that hold every place push out no n
   CHECK(store->stats({}).dropped == 5);
 }
 
-TEST_CASE_METHOD(Buffer, "failed events are dropped as well", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "failed events are dropped as well", "[buffer][local][built-in]") {
   bounded(2, true);
   add_dead("E1");
   add_in(Status::failed, "E2");
@@ -128,7 +129,7 @@ TEST_CASE_METHOD(Buffer, "failed events are dropped as well", "[buffer][local]")
   CHECK(store->stats({}).dropped == 2);
 }
 
-TEST_CASE_METHOD(Buffer, "a batch larger than the buffer keeps its newest", "[buffer][local]") {
+TEST_CASE_METHOD(Buffer, "a batch larger than the buffer keeps its newest", "[buffer][local][built-in]") {
   bounded(2, true);
   append({"E1"});
   CHECK(append_batch({"E2", "E3", "E4", "E5"}).size() == 4);
@@ -136,7 +137,7 @@ TEST_CASE_METHOD(Buffer, "a batch larger than the buffer keeps its newest", "[bu
   CHECK(store->stats({}).dropped == 3);
 }
 
-TEST_CASE_METHOD(Buffer, "a dropped event's token is worth nothing", "[buffer][fencing][local]") {
+TEST_CASE_METHOD(Buffer, "a dropped event's token is worth nothing", "[buffer][fencing][local][built-in]") {
   bounded(1, true);
   const Event claimed = add_in(Status::in_progress, "E1");
   release(claimed);

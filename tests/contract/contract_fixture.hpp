@@ -30,8 +30,15 @@ class Contract {
   void restart(const StoreSettings& settings);
   /// Closes the repository and opens the database anew.
   void reopen();
+  /// A store of one's own learns of a wrong clock when leases are recovered, which a relay does at its start and after
+  /// each step of the clock. The built-in ones must not need that.
+  void notice_clock() {
+    if (!is_built_in()) (void)store->expired(0);
+  }
   [[nodiscard]] const std::string& kind_name() const { return kind_->name; }
   [[nodiscard]] bool has_archive() const { return kind_->has_archive; }
+  [[nodiscard]] bool is_built_in() const { return kind_->is_built_in; }
+  [[nodiscard]] bool is_existing_table() const { return store->store_traits().has_existing_table; }
   [[nodiscard]] int share_percent() const { return kind_->share_percent; }
   [[nodiscard]] ManualClock& clock() { return database->clock(); }
   [[nodiscard]] Timestamp now() { return database->clock().now(); }

@@ -26,7 +26,7 @@ TEST_CASE_METHOD(Contract, "replacing a metadata entry is an atomic compare-and-
 
 TEST_CASE_METHOD(Archiving,
                  "maintenance archives and purges as the retention says, and the daily counts include every event",
-                 "[janitor]") {
+                 "[janitor][built-in]") {
   const auto own = database->open();
   Janitor janitor(*own, {{24h, 48h}, "a"}, never_rests);
   (void)add_dead("dead");
@@ -47,7 +47,7 @@ TEST_CASE_METHOD(Archiving,
 }
 
 TEST_CASE_METHOD(Archiving, "maintenance that only updates the daily counts does not pause, so a drain need not wait",
-                 "[janitor]") {
+                 "[janitor][built-in]") {
   append_many("E", 1, 3);
   int pauses = 0;
   Janitor janitor(*store, {{}, "a"}, [&](Duration /*time*/) { return ++pauses > 0; });

@@ -83,7 +83,8 @@ TEST_CASE_METHOD(AgedRoute, "events older than max_age are cancelled unsent, exc
   CHECK(log == std::vector<std::string>{"uplink: 2 events expired undelivered after its max_age of 1h"});
 }
 
-TEST_CASE_METHOD(AgedRoute, "an event that expires on its route still reaches its subscriptions", "[max_age]") {
+TEST_CASE_METHOD(AgedRoute, "an event that expires on its route still reaches its subscriptions",
+                 "[max_age][built-in]") {
   subscribe(subscription_named("audit"));
   append({"e1"});
   wait(2h);

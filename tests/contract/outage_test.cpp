@@ -75,7 +75,8 @@ class WithOutage : public Subscribed {
   std::unique_ptr<RefusingStore> refusing;
 };
 
-TEST_CASE_METHOD(WithOutage, "a receiver that stays down is paused, probed rarely, and resumed when it is back") {
+TEST_CASE_METHOD(WithOutage, "a receiver that stays down is paused, probed rarely, and resumed when it is back",
+                 "[built-in]") {
   begin();
   append({"e1", "e2"});
   pass(0s);
@@ -101,7 +102,8 @@ TEST_CASE_METHOD(WithOutage, "a receiver that stays down is paused, probed rarel
   CHECK(payload["resumed_by"].is_null());
 }
 
-TEST_CASE_METHOD(WithOutage, "no automatic pause happens without pause_after, or if a delivery ends the outage") {
+TEST_CASE_METHOD(WithOutage, "no automatic pause happens without pause_after, or if a delivery ends the outage",
+                 "[built-in]") {
   subscribe(subscription_named("plain"));
   subscribers["plain"].answer = [](const Event&) { return Outcome::unavailable("refused"); };
   begin();
@@ -115,8 +117,8 @@ TEST_CASE_METHOD(WithOutage, "no automatic pause happens without pause_after, or
   CHECK(told().empty());
 }
 
-TEST_CASE_METHOD(WithOutage,
-                 "a receiver that fails three different events is paused automatically, but not after two") {
+TEST_CASE_METHOD(WithOutage, "a receiver that fails three different events is paused automatically, but not after two",
+                 "[built-in]") {
   begin(Outcome::retry("HTTP 500"));
   append({"e1", "e2"});
   pass(1h, 3);
@@ -130,7 +132,8 @@ TEST_CASE_METHOD(WithOutage,
   CHECK(told() == Numbers{"paused"});
 }
 
-TEST_CASE_METHOD(WithOutage, "resuming by hand lifts an automatic pause at once, and restarts the outage timer") {
+TEST_CASE_METHOD(WithOutage, "resuming by hand lifts an automatic pause at once, and restarts the outage timer",
+                 "[built-in]") {
   begin();
   go_down();
   CHECK(subscriptions().resume("one", "alice"));
@@ -146,8 +149,9 @@ TEST_CASE_METHOD(WithOutage, "resuming by hand lifts an automatic pause at once,
   CHECK(told() == Numbers{"paused", "resumed", "paused"});
 }
 
-TEST_CASE_METHOD(
-    WithOutage, "a receiver's recovery does not lift a manual pause, and removing the subscription clears its outage") {
+TEST_CASE_METHOD(WithOutage,
+                 "a receiver's recovery does not lift a manual pause, and removing the subscription clears its outage",
+                 "[built-in]") {
   begin();
   go_down();
   pause("one", true);
@@ -160,8 +164,8 @@ TEST_CASE_METHOD(
   CHECK(told() == Numbers{"paused"});
 }
 
-TEST_CASE_METHOD(WithOutage,
-                 "each automatic pause and resume is announced once, even with several relays that restart") {
+TEST_CASE_METHOD(WithOutage, "each automatic pause and resume is announced once, even with several relays that restart",
+                 "[built-in]") {
   begin();
   append({"e1"});
   const auto connection = database->open();
@@ -183,7 +187,8 @@ TEST_CASE_METHOD(WithOutage,
 }
 
 TEST_CASE_METHOD(WithOutage,
-                 "a pause is announced exactly once, even if the relay dies just before or after announcing it") {
+                 "a pause is announced exactly once, even if the relay dies just before or after announcing it",
+                 "[built-in]") {
   begin();
   RefusingStore& dying = relay_on_refusing_store();
   const bool dies_after = GENERATE(false, true);
@@ -198,7 +203,8 @@ TEST_CASE_METHOD(WithOutage,
 }
 
 TEST_CASE_METHOD(WithOutage,
-                 "an automatic pause holds even if the store refuses its metadata entry or its announcement") {
+                 "an automatic pause holds even if the store refuses its metadata entry or its announcement",
+                 "[built-in]") {
   begin();
   RefusingStore& full = relay_on_refusing_store();
   full.notes = true;
@@ -215,7 +221,7 @@ TEST_CASE_METHOD(WithOutage,
   CHECK(told().empty());
 }
 
-TEST_CASE_METHOD(WithOutage, "a clock that steps back delays a probe by one interval at most") {
+TEST_CASE_METHOD(WithOutage, "a clock that steps back delays a probe by one interval at most", "[built-in]") {
   begin();
   append({"e1"});
   pass(0s);
@@ -236,7 +242,7 @@ class BoundedOutage : public Contract {
 
 TEST_CASE_METHOD(BoundedOutage,
                  "announcements of a route's pause wait for room in a full store instead of dropping events",
-                 "[local]") {
+                 "[local][built-in]") {
   restart({.max_events = 2, .drop_oldest = GENERATE(false, true)});
   append({"e1", "e2"});
   const auto gate = std::make_shared<Gate>();

@@ -103,12 +103,12 @@ TEST_CASE_METHOD(Published, "what is gone is told, and to nobody who had it", "[
   const Position second = place("a2");
   const Position last = place("b1");
   CHECK(ask({}).complete);
-  REQUIRE(store->archive(last.time, 100) == 2);
+  REQUIRE((has_archive() ? store->archive(last.time, 100) : store->purge(last.time, 100)) == 2);
   CHECK_FALSE(ask({}).complete);
   CHECK_FALSE(ask(first).complete);
   CHECK(ask(second).complete);
   CHECK(ask({}).oldest == last);
-  REQUIRE(store->purge(now() + 1s, 100) == 3);
+  REQUIRE(store->purge(now() + 1s, 100) == (has_archive() ? 3 : 1));
   CHECK_FALSE(ask(second).complete);
   CHECK(ask(last).complete);
   CHECK_FALSE(ask(last).oldest);
@@ -125,7 +125,7 @@ TEST_CASE_METHOD(Published, "an event that was never delivered is missed by nobo
 TEST_CASE_METHOD(Published, "a limit of 0 is refused", "[published]") { CHECK_THROWS_AS(ask({}, 0), StorageError); }
 
 TEST_CASE_METHOD(Contract, "an adopted table says that it can't be replayed from", "[published]") {
-  if (has_archive()) return;
+  if (!is_existing_table()) return;
   CHECK_THROWS_WITH(store->published({}), Catch::Matchers::Contains("can't be replayed"));
 }
 

@@ -70,7 +70,9 @@ class PassedOverUnpolled : InVirtualTime, public PassedOver {
   static const std::vector<StoreKind>& unpolled_kinds() {
     static const std::vector<StoreKind> kinds = [] {
       std::vector<StoreKind> some = store_kinds();
-      std::erase_if(some, [](const StoreKind& one) { return one.name != "memory" && !one.name.ends_with("sqlite"); });
+      std::erase_if(some, [](const StoreKind& one) {
+        return one.is_built_in && one.name != "memory" && !one.name.ends_with("sqlite");
+      });
       return some;
     }();
     return kinds;

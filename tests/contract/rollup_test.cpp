@@ -67,7 +67,7 @@ TEST_CASE_METHOD(RollupWorld, "an empty store has no days", "[rollup]") {
   CHECK(days().empty());
 }
 
-TEST_CASE_METHOD(RollupWorld, "events are counted by day, type and status, the dead as failed", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "events are counted by day, type and status, the dead as failed", "[rollup][built-in]") {
   add_in(Status::succeeded, created("E1", today - kDay));
   add_in(Status::succeeded, created("E2", today - kDay));
   add_in(Status::cancelled, created("E3", today - kDay));
@@ -84,7 +84,7 @@ TEST_CASE_METHOD(RollupWorld, "events are counted by day, type and status, the d
   CHECK(days().size() == 6);
 }
 
-TEST_CASE_METHOD(RollupWorld, "a rollup again changes nothing", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "a rollup again changes nothing", "[rollup][built-in]") {
   add_in(Status::succeeded, created("E1", today - kDay));
   append(created("E2", today + 1h));
   REQUIRE(store->rollup(10) == RollupResult{2, false});
@@ -95,7 +95,7 @@ TEST_CASE_METHOD(RollupWorld, "a rollup again changes nothing", "[rollup]") {
   CHECK(days() == before);
 }
 
-TEST_CASE_METHOD(RollupWorld, "a day goes from midnight to midnight, UTC, in every year", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "a day goes from midnight to midnight, UTC, in every year", "[rollup][built-in]") {
   const Day other = std::chrono::year{1969} / 12 / 31;
   const Day first = std::chrono::year{1000} / 1 / 1;
   const Day last = std::chrono::year{9999} / 12 / 31;
@@ -111,7 +111,7 @@ TEST_CASE_METHOD(RollupWorld, "a day goes from midnight to midnight, UTC, in eve
         Lines{pending(first, 1), pending(other, 2), pending(today - kDay, 1), pending(today, 2), pending(last, 1)});
 }
 
-TEST_CASE_METHOD(RollupWorld, "what becomes of the unfinished events of an old day is seen", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "what becomes of the unfinished events of an old day is seen", "[rollup][built-in]") {
   add_in(Status::succeeded, created("done", today - kDay));
   add_in(Status::failed, created("retried", today - kDay));
   append(created("dead-1", today - kDay));
@@ -133,7 +133,7 @@ TEST_CASE_METHOD(RollupWorld, "what becomes of the unfinished events of an old d
 }
 
 // As many are unfinished as before, in the same states.
-TEST_CASE_METHOD(RollupWorld, "a new event in the place of a finished one is seen", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "a new event in the place of a finished one is seen", "[rollup][built-in]") {
   append(created("E1", today - kDay));
   REQUIRE(roll_up() == 1);
   REQUIRE(succeed(claim_one("E1")) == SettleStatus::applied);
@@ -142,7 +142,7 @@ TEST_CASE_METHOD(RollupWorld, "a new event in the place of a finished one is see
   CHECK(days() == Lines{line(1, Status::pending, 1), line(1, Status::succeeded, 1)});
 }
 
-TEST_CASE_METHOD(RollupWorld, "a late event comes into the day it says", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "a late event comes into the day it says", "[rollup][built-in]") {
   add_in(Status::succeeded, created("E1", today - 3 * kDay));
   REQUIRE(roll_up() == 1);
   SECTION("unfinished") {
@@ -169,7 +169,7 @@ TEST_CASE_METHOD(RollupWorld, "a late event comes into the day it says", "[rollu
   }
 }
 
-TEST_CASE_METHOD(RollupWorld, "archived and purged events stay in their day", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "archived and purged events stay in their day", "[rollup][built-in]") {
   for (const char* number : {"E1", "E2", "E3"}) add_in(Status::succeeded, created(number, today - 2 * kDay));
   add_in(Status::cancelled, created("E4", today - 2 * kDay));
   if (GENERATE(true, false)) REQUIRE(roll_up() == 1);  // else they are purged before they were ever counted
@@ -188,7 +188,7 @@ TEST_CASE_METHOD(RollupWorld, "archived and purged events stay in their day", "[
   CHECK(days() == Lines{line(2, Status::pending, 1), line(2, Status::succeeded, 3), line(2, Status::cancelled, 1)});
 }
 
-TEST_CASE_METHOD(RollupWorld, "a rollup does at most so many days, the earliest first", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "a rollup does at most so many days, the earliest first", "[rollup][built-in]") {
   // Finished ones: nothing but the first rollup's memory brings their days back.
   for (int ago : {0, 3, 1, 2}) add_in(Status::cancelled, created("E" + std::to_string(ago), today - ago * kDay));
   CHECK(store->rollup(0) == RollupResult{});
@@ -202,7 +202,7 @@ TEST_CASE_METHOD(RollupWorld, "a rollup does at most so many days, the earliest 
   CHECK(days().size() == 5);
 }
 
-TEST_CASE_METHOD(RollupWorld, "daily stats by days and type", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "daily stats by days and type", "[rollup][built-in]") {
   for (int ago : {0, 1, 2}) {
     append(created("A" + std::to_string(ago), today - ago * kDay));
     append(created("B" + std::to_string(ago), today - ago * kDay, "ORDER_PAID"));
@@ -232,7 +232,7 @@ class BoundedRollup : public RollupWorld {
   }
 };
 
-TEST_CASE_METHOD(BoundedRollup, "dropped events are not counted any more", "[rollup][buffer][local]") {
+TEST_CASE_METHOD(BoundedRollup, "dropped events are not counted any more", "[rollup][buffer][local][built-in]") {
   append(created("E1", today - kDay));
   REQUIRE(roll_up() == 1);
   append(created("E2", today));
@@ -240,7 +240,8 @@ TEST_CASE_METHOD(BoundedRollup, "dropped events are not counted any more", "[rol
   CHECK(days() == Lines{line(0, Status::pending, 1)});
 }
 
-TEST_CASE_METHOD(RollupWorld, "rollups at once, beside producers and a purge, lose and double nothing", "[rollup]") {
+TEST_CASE_METHOD(RollupWorld, "rollups at once, beside producers and a purge, lose and double nothing",
+                 "[rollup][built-in]") {
   constexpr int kRounds = 8;
   const auto roll = [&] {
     const auto own = database->open();

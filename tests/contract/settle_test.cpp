@@ -307,7 +307,7 @@ TEST_CASE_METHOD(Settling, "of many successes only the fenced ones change nothin
 }
 
 TEST_CASE_METHOD(Settling, "failed deliveries are remembered until they are purged, those that succeed are not",
-                 "[settle][attempts]") {
+                 "[settle][attempts][built-in]") {
   const Event first = held();
   const std::int64_t id = first.id;
   Settlement failure = settlement(first, Command::fail, "no answer");

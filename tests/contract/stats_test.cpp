@@ -160,7 +160,7 @@ TEST_CASE_METHOD(Contract, "notes are kept with the store", "[notes]") {
   CHECK(store->note("routes") == "HTTP:*");
 }
 
-TEST_CASE_METHOD(Contract, "a sound store has no errors to report", "[diagnose]") {
+TEST_CASE_METHOD(Contract, "a sound store has no errors to report", "[diagnose][built-in]") {
   append({"E1"});
   const auto findings = store->diagnose();
   CHECK_FALSE(findings.empty());

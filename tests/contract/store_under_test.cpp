@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "contract/shop_table.hpp"
+#include "support/manual_store.hpp"
 #include "support/prepared.hpp"
 #include "support/skip.hpp"
 #include "waybill/backends/memory.hpp"
@@ -39,6 +40,15 @@ class MemoryTestDatabase final : public TestDatabase {
 
  private:
   std::shared_ptr<MemoryDatabase> database_;
+};
+
+class ManualTestDatabase final : public TestDatabase {
+ public:
+  explicit ManualTestDatabase(const StoreSettings& /*settings*/) {}
+  std::unique_ptr<IEventRepository> open() override { return store_.connect(); }
+
+ private:
+  Store store_{vector_store(shared_clock())};
 };
 
 class MessageRepository final : public ForwardingRepository {
@@ -267,6 +277,10 @@ const std::vector<StoreKind>& store_kinds() {
   static const std::vector<StoreKind> kinds = [] {
     std::vector<StoreKind> all;
     if (is_chosen("memory")) all.push_back(reference_kind());
+    if (chosen_database() == "manual") {  // Only then, since it lacks what some cases need.
+      all.push_back(kind<ManualTestDatabase>("the manual's store"));
+      all.back().has_archive = all.back().can_be_bounded = all.back().is_built_in = false;
+    }
 #ifdef WAYBILL_WITH_SQLITE
     if (is_chosen("sqlite")) {
       all.push_back(kind<SqliteTestDatabase>("sqlite"));
@@ -304,7 +318,8 @@ const std::vector<StoreKind>& fixture_kinds() {
 }
 
 const std::vector<StoreKind>& outbox_kinds() {
-  static const std::vector<StoreKind> kinds = those_that(&StoreKind::has_archive);
+  static const std::vector<StoreKind> kinds =
+      store_kinds().front().is_built_in ? those_that(&StoreKind::has_archive) : store_kinds();
   return kinds;
 }
 

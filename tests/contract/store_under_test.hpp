@@ -62,12 +62,13 @@ struct StoreKind {
   bool can_be_bounded{true};  ///< takes max_events: a device's buffer
   bool keeps_bytes{true};     ///< of JSON; MySQL's type keeps its meaning
   int share_percent{100};     ///< of a property's random inputs: a server takes a hundred times as long for each
+  bool is_built_in{true};     ///< Otherwise it has only the eleven functions, and the core does the rest.
 };
 
 /// The in-memory store, with which the others are compared.
 [[nodiscard]] const StoreKind& reference_kind();
 /// Those of this build, without biz_message_event. WAYBILL_TEST_DATABASE narrows this list and the following ones to
-/// one database: memory, sqlite, mariadb, mysql9 or postgres.
+/// one database: memory, manual (the example store of the manual), sqlite, mariadb, mysql9 or postgres.
 [[nodiscard]] const std::vector<StoreKind>& store_kinds();
 /// Those on which the fixture runs a case: the same, but only outbox_kinds() if the database's name ends in `_outbox`.
 [[nodiscard]] const std::vector<StoreKind>& fixture_kinds();

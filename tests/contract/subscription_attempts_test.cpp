@@ -43,7 +43,8 @@ class WithAttempts : public Subscribed {
 };
 
 TEST_CASE_METHOD(WithAttempts,
-                 "a subscription's history lists each kind of attempt in order, even if the clock is set back") {
+                 "a subscription's history lists each kind of attempt in order, even if the clock is set back",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1"});
   REQUIRE(crash_with_a_batch() == 1);
@@ -72,7 +73,8 @@ TEST_CASE_METHOD(WithAttempts,
 }
 
 TEST_CASE_METHOD(WithAttempts,
-                 "the history records each event's own answer in a batch, and nothing for an event that was not sent") {
+                 "the history records each event's own answer in a batch, and nothing for an event that was not sent",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   subscribe(subscription_named("two"));
   std::string long_answer = "x";
@@ -85,7 +87,8 @@ TEST_CASE_METHOD(WithAttempts,
   CHECK(attempts_at("a3") == Numbers{"two delivered "});
 }
 
-TEST_CASE_METHOD(WithAttempts, "a subscription's attempt history is bounded, and successes never evict a failure") {
+TEST_CASE_METHOD(WithAttempts, "a subscription's attempt history is bounded, and successes never evict a failure",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   const std::int64_t id = only_id();
   answer_all("one", Outcome::Kind::rejected, "HTTP 400");
@@ -106,7 +109,7 @@ TEST_CASE_METHOD(WithAttempts, "a subscription's attempt history is bounded, and
   CHECK(pages_of(id).empty());
 }
 
-TEST_CASE_METHOD(WithAttempts, "a purge removes only the attempts that are older than its cut-off time") {
+TEST_CASE_METHOD(WithAttempts, "a purge removes only the attempts that are older than its cut-off time", "[built-in]") {
   subscribe(subscription_named("one"));
   answer_at_length("one");
   append_many("old", 1, 10);
@@ -124,7 +127,7 @@ TEST_CASE_METHOD(WithAttempts, "a purge removes only the attempts that are older
   CHECK(pages_of(only_id()).empty());
 }
 
-TEST_CASE_METHOD(WithAttempts, "an event does not inherit the attempts of an earlier one with its id") {
+TEST_CASE_METHOD(WithAttempts, "an event does not inherit the attempts of an earlier one with its id", "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1"});
   drain();

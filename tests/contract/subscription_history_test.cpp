@@ -219,7 +219,7 @@ class SubscriptionHistory {
 constexpr int kActionsOfAHistory = 400;
 
 TEST_CASE("in random histories with faults, subscriptions get all their events in order, without stray duplicates",
-          "[large]") {
+          "[large][built-in]") {
   const std::uint64_t first = test_seed();
   for (const StoreKind& kind : store_kinds()) {
     const int histories = kind.name == "memory" ? 150 : std::max(1, 10 * kind.share_percent / 100);
@@ -230,7 +230,7 @@ TEST_CASE("in random histories with faults, subscriptions get all their events i
   }
 }
 
-TEST_CASE("the same random sequence of subscription operations gives the same results on every store") {
+TEST_CASE("the same random sequence of subscription operations gives the same results on every store", "[built-in]") {
   for (const std::uint64_t seed : {1U, 2U}) {
     const std::string expected = SubscriptionHistory(reference_kind(), seed).play(kActionsOfAHistory);
     REQUIRE(expected.size() > 500);

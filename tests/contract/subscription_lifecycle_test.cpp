@@ -81,7 +81,8 @@ class BesideTheTable : public Subscribed {
   int events_{0};
 };
 
-TEST_CASE_METHOD(BesideTheTable, "a delivery's status, attempts and due time follow the event state machine") {
+TEST_CASE_METHOD(BesideTheTable, "a delivery's status, attempts and due time follow the event state machine",
+                 "[built-in]") {
   const auto commands = rc::gen::weightedElement<Command>({{6, Command::fail},
                                                            {3, Command::requeue},
                                                            {3, Command::release},

@@ -12,7 +12,7 @@ Subscription with_max_age(Duration age) {
   return one;
 }
 
-TEST_CASE_METHOD(Subscribed, "a cancelled delayed event blocks its aggregate no longer") {
+TEST_CASE_METHOD(Subscribed, "a cancelled delayed event blocks its aggregate no longer", "[built-in]") {
   subscribe(subscription_named("one"));
   append_delayed("reminder", "a", 720h);
   append_to("a", {"paid"});
@@ -26,7 +26,8 @@ TEST_CASE_METHOD(Subscribed, "a cancelled delayed event blocks its aggregate no 
   CHECK(std::tuple(stats.waiting, stats.cancelled) == std::tuple(1U, 1U));
 }
 
-TEST_CASE_METHOD(Subscribed, "cancelling an event cancels only its untried deliveries, and a replay skips the event") {
+TEST_CASE_METHOD(Subscribed, "cancelling an event cancels only its untried deliveries, and a replay skips the event",
+                 "[built-in]") {
   subscribe(subscription_named("begun"));
   subscribe(subscription_named("paused"));
   pause("paused", true);
@@ -44,7 +45,8 @@ TEST_CASE_METHOD(Subscribed, "cancelling an event cancels only its untried deliv
   CHECK(subscribers["begun"].taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription delivery can be listed and cancelled before any relay has queued it") {
+TEST_CASE_METHOD(Subscribed, "a subscription delivery can be listed and cancelled before any relay has queued it",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   subscribe(subscription_named("two"));
   append({"e1"});
@@ -58,7 +60,7 @@ TEST_CASE_METHOD(Subscribed, "a subscription delivery can be listed and cancelle
   CHECK(delivery("e1", "two").state == DeliveryIs::delivered);
 }
 
-TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it succeeds is counted once") {
+TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it succeeds is counted once", "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1"});
   subscribers["one"].answer = [&](const Event&) {
@@ -69,7 +71,8 @@ TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it succeeds is 
   CHECK(stats_of("one").cancelled + stats_of("one").delivered == 1);
 }
 
-TEST_CASE_METHOD(Subscribed, "an event that crashes every relay ends up dead, and the other events are delivered") {
+TEST_CASE_METHOD(Subscribed, "an event that crashes every relay ends up dead, and the other events are delivered",
+                 "[built-in]") {
   Subscription one = subscription_named("one");
   one.attempts = 3;
   subscribe(one);
@@ -92,7 +95,8 @@ TEST_CASE_METHOD(Subscribed, "an event that crashes every relay ends up dead, an
   CHECK(std::tuple(dead.state, dead.attempts, dead.reason) == std::tuple(DeliveryIs::dead, 3, "lease expired"));
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription's lease lasts its own length, whichever way the clock is set") {
+TEST_CASE_METHOD(Subscribed, "a subscription's lease lasts its own length, whichever way the clock is set",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   drain();
   append({"e1"});
@@ -106,7 +110,8 @@ TEST_CASE_METHOD(Subscribed, "a subscription's lease lasts its own length, which
 }
 
 TEST_CASE_METHOD(Subscribed,
-                 "setting the clock back during a delivery or after a manual retry does not stall a subscription") {
+                 "setting the clock back during a delivery or after a manual retry does not stall a subscription",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1"});
   const bool by_hand = GENERATE(false, true);
@@ -126,7 +131,8 @@ TEST_CASE_METHOD(Subscribed,
   CHECK(subscribers["one"].taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a clock that is set back holds no retry up, also while other deliveries are queued") {
+TEST_CASE_METHOD(Subscribed, "a clock that is set back holds no retry up, also while other deliveries are queued",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   refuse("one", "e1", Outcome::retry("HTTP 500"));
   append({"e1"});
@@ -142,8 +148,8 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set back holds no retry up, also w
   CHECK(subscribers["one"].taken == Numbers{"e2", "e1"});
 }
 
-TEST_CASE_METHOD(Subscribed,
-                 "setting the clock forward expires no delivery, and max_age then counts from the new time") {
+TEST_CASE_METHOD(Subscribed, "setting the clock forward expires no delivery, and max_age then counts from the new time",
+                 "[built-in]") {
   const Timestamp right = now();
   subscribe(with_max_age(24h));
   pause("one", true);
@@ -162,7 +168,7 @@ TEST_CASE_METHOD(Subscribed,
   CHECK(subscriptions().expire() == 1);
 }
 
-TEST_CASE_METHOD(Subscribed, "a clock that is set forward does not make a waiting backlog look new") {
+TEST_CASE_METHOD(Subscribed, "a clock that is set forward does not make a waiting backlog look new", "[built-in]") {
   const Timestamp begun = now();
   subscribe(subscription_named("one"));
   pause("one", true);
@@ -173,7 +179,7 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set forward does not make a waitin
   CHECK(stats_of("one").oldest == begun);
 }
 
-TEST_CASE_METHOD(Subscribed, "max_age of a scheduled event's delivery counts from its due time") {
+TEST_CASE_METHOD(Subscribed, "max_age of a scheduled event's delivery counts from its due time", "[built-in]") {
   subscribe(with_max_age(2h));
   pause("one", GENERATE(false, true));
   const Duration delay = GENERATE(1h, 720h);
@@ -185,7 +191,8 @@ TEST_CASE_METHOD(Subscribed, "max_age of a scheduled event's delivery counts fro
   CHECK(subscriptions().expire() == 1);
 }
 
-TEST_CASE_METHOD(Subscribed, "pausing, changing or removing a subscription stops its batch after the current event") {
+TEST_CASE_METHOD(Subscribed, "pausing, changing or removing a subscription stops its batch after the current event",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1", "e2", "e3"});
   const std::string change = GENERATE("pause", "change", "remove");
@@ -206,7 +213,8 @@ TEST_CASE_METHOD(Subscribed, "pausing, changing or removing a subscription stops
 }
 
 TEST_CASE_METHOD(Subscribed,
-                 "a configuration file may reuse a stored subscription's name only with the same destination") {
+                 "a configuration file may reuse a stored subscription's name only with the same destination",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   Subscription own = subscription_named("one");
   own.to = "test:elsewhere";
@@ -219,7 +227,8 @@ TEST_CASE_METHOD(Subscribed,
 }
 
 TEST_CASE_METHOD(Subscribed,
-                 "a subscription gets every event written after it was added, even with an earlier create_time") {
+                 "a subscription gets every event written after it was added, even with an earlier create_time",
+                 "[built-in]") {
   NewEvent event = make_event("east of UTC, and old");
   event.create_time = now() + 8h;
   append(event);
@@ -233,7 +242,7 @@ TEST_CASE_METHOD(Subscribed,
   CHECK(subscribers["time"].offered == Numbers{"east of UTC, and old", "west of UTC, and new"});
 }
 
-TEST_CASE_METHOD(Subscribed, "one transaction queues a bounded number of deliveries") {
+TEST_CASE_METHOD(Subscribed, "one transaction queues a bounded number of deliveries", "[built-in]") {
   constexpr std::size_t kSubscriptions = 25;
   for (std::size_t at = 0; at < kSubscriptions; ++at) subscribe(subscription_named("s" + std::to_string(at)));
   append_many("e", 1, 500);

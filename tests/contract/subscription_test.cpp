@@ -1,13 +1,14 @@
 // Subscriptions on every store, rule by rule.
 
 #include "contract/subscription_fixture.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Subscribed, "a subscription is read back as it was added, and its name can't be used twice") {
+TEST_CASE_METHOD(Subscribed, "a subscription is read back as it was added, and its name can't be used twice",
+                 "[built-in]") {
   CHECK_FALSE(subscriptions().any());
   CHECK(subscriptions().stats().empty());
   CHECK_FALSE(subscriptions().remove("billing"));
@@ -40,7 +41,7 @@ TEST_CASE_METHOD(Subscribed, "a subscription is read back as it was added, and i
   CHECK_THROWS_AS(subscriptions().replay("billing", {}), StorageError);
 }
 
-TEST_CASE_METHOD(Subscribed, "each subscription gets its matching events once, independently of routes") {
+TEST_CASE_METHOD(Subscribed, "each subscription gets its matching events once, independently of routes", "[built-in]") {
   subscribe(subscription_named("all"));
   subscribe(subscription_named("users", {"user.*"}));
   Subscription large = subscription_named("large");
@@ -63,7 +64,8 @@ TEST_CASE_METHOD(Subscribed, "each subscription gets its matching events once, i
   CHECK(stats_of("all").delivered == 2);
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription can start at new events, a given time, or the oldest event", "[large]") {
+TEST_CASE_METHOD(Subscribed, "a subscription can start at new events, a given time, or the oldest event",
+                 "[large][built-in]") {
   const bool another_was_first = GENERATE(false, true);
   if (another_was_first) subscribe(subscription_named("first"));
   append({"old"});
@@ -87,7 +89,7 @@ TEST_CASE_METHOD(Subscribed, "a subscription can start at new events, a given ti
   CHECK(subscribers["oldest"].offered == expected);
 }
 
-TEST_CASE_METHOD(Subscribed, "a failed delivery blocks only its own aggregate in its own subscription") {
+TEST_CASE_METHOD(Subscribed, "a failed delivery blocks only its own aggregate in its own subscription", "[built-in]") {
   subscribe(subscription_named("sick"));
   subscribe(subscription_named("well"));
   refuse("sick", "a1", Outcome::retry("HTTP 500"));
@@ -114,7 +116,8 @@ TEST_CASE_METHOD(Subscribed, "a failed delivery blocks only its own aggregate in
   CHECK(subscribers["sick"].taken == Numbers{"b1", "a1", "a2", "a3"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a dead delivery blocks until it is retried or cancelled, unless the dead are skipped") {
+TEST_CASE_METHOD(Subscribed, "a dead delivery blocks until it is retried or cancelled, unless the dead are skipped",
+                 "[built-in]") {
   Subscription one = subscription_named("retried");
   one.attempts = 2;
   for (const char* name : {"retried", "cancelled", "skipping", "tidy", "changed"}) {
@@ -149,7 +152,7 @@ TEST_CASE_METHOD(Subscribed, "a dead delivery blocks until it is retried or canc
 }
 
 TEST_CASE_METHOD(Subscribed, "the number of claims grows only linearly when all deliveries of one aggregate fail",
-                 "[large]") {
+                 "[large][built-in]") {
   Subscription one = subscription_named("refusing");
   one.dead_head = DeadHead::skip;
   one.attempts = 2;
@@ -163,7 +166,8 @@ TEST_CASE_METHOD(Subscribed, "the number of claims grows only linearly when all 
   CHECK(claimed <= 6 * kEvents);
 }
 
-TEST_CASE_METHOD(Subscribed, "a down or paused subscription uses up no attempts, and gets all its events afterwards") {
+TEST_CASE_METHOD(Subscribed, "a down or paused subscription uses up no attempts, and gets all its events afterwards",
+                 "[built-in]") {
   subscribe(subscription_named("down"));
   subscribe(subscription_named("paused"));
   subscribers["down"].answer = [](const Event&) { return Outcome::unavailable("refused"); };
@@ -185,7 +189,8 @@ TEST_CASE_METHOD(Subscribed, "a down or paused subscription uses up no attempts,
   CHECK_FALSE(stats_of("down").down_since);
 }
 
-TEST_CASE_METHOD(Subscribed, "subscriptions wait for a scheduled event, and never get one that was cancelled") {
+TEST_CASE_METHOD(Subscribed, "subscriptions wait for a scheduled event, and never get one that was cancelled",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   for (const char* number : {"later", "never"}) {
     NewEvent event = make_event(number, number);
@@ -203,7 +208,7 @@ TEST_CASE_METHOD(Subscribed, "subscriptions wait for a scheduled event, and neve
   CHECK(delivery("never", "one").state == DeliveryIs::cancelled);
 }
 
-TEST_CASE_METHOD(Subscribed, "a replay sends what matches again, to one subscription") {
+TEST_CASE_METHOD(Subscribed, "a replay sends what matches again, to one subscription", "[built-in]") {
   append({"before"});
   subscribe(subscription_named("again"));
   subscribe(subscription_named("other"));
@@ -222,7 +227,8 @@ TEST_CASE_METHOD(Subscribed, "a replay sends what matches again, to one subscrip
   CHECK(subscribers["other"].offered == Numbers{"paid", "created"});
 }
 
-TEST_CASE_METHOD(Subscribed, "after a crash, only the aggregates that the relay had taken wait for its lease") {
+TEST_CASE_METHOD(Subscribed, "after a crash, only the aggregates that the relay had taken wait for its lease",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   append_to("taken", {"t1"});
   REQUIRE(crash_with_a_batch() == 1);
@@ -235,7 +241,8 @@ TEST_CASE_METHOD(Subscribed, "after a crash, only the aggregates that the relay 
   CHECK(subscribers["one"].offered == Numbers{"f1", "f2", "t1", "t2"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a store's bulk calls for many subscriptions give the same results as single calls") {
+TEST_CASE_METHOD(Subscribed, "a store's bulk calls for many subscriptions give the same results as single calls",
+                 "[built-in]") {
   using Tables = ISubscriptionTables;
   constexpr Tables::Id kMany = 70;  // One statement takes 64.
   subscribe(subscription_named("first"));
@@ -293,7 +300,8 @@ TEST_CASE_METHOD(Subscribed, "a store's bulk calls for many subscriptions give t
 }
 
 TEST_CASE_METHOD(Subscribed,
-                 "a relay can't take deliveries that another has leased, and is fenced once its own lease is lost") {
+                 "a relay can't take deliveries that another has leased, and is fenced once its own lease is lost",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1"});
   const auto elsewhere = database->open();
@@ -311,7 +319,7 @@ TEST_CASE_METHOD(Subscribed,
   CHECK(delivery("e1", "one").state == DeliveryIs::delivered);
 }
 
-TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it fails stays cancelled") {
+TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it fails stays cancelled", "[built-in]") {
   subscribe(subscription_named("one"));
   append({"e1"});
   subscribers["one"].answer = [&](const Event&) {
@@ -322,7 +330,8 @@ TEST_CASE_METHOD(Subscribed, "a delivery that is cancelled while it fails stays 
   CHECK(delivery("e1", "one").state == DeliveryIs::cancelled);
 }
 
-TEST_CASE_METHOD(Subscribed, "a clock that is set back delays a subscription's retry by no more than its length") {
+TEST_CASE_METHOD(Subscribed, "a clock that is set back delays a subscription's retry by no more than its length",
+                 "[built-in]") {
   subscribe(subscription_named("one"));
   refuse("one", "e1", Outcome::retry("HTTP 500"));
   append({"e1"});
@@ -335,7 +344,8 @@ TEST_CASE_METHOD(Subscribed, "a clock that is set back delays a subscription's r
   CHECK(subscribers["one"].taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "an event is purged when all subscriptions are done with it, or it has expired") {
+TEST_CASE_METHOD(Subscribed, "an event is purged when all subscriptions are done with it, or it has expired",
+                 "[built-in]") {
   Subscription impatient = subscription_named("impatient", {"b"});
   impatient.max_age = 24h;
   for (const Subscription& one : {subscription_named("paused", {"a"}), impatient, subscription_named("dead", {"c"})})
@@ -351,12 +361,8 @@ TEST_CASE_METHOD(Subscribed, "an event is purged when all subscriptions are done
   finish_by_route(*store);
   wait(1h);
   const auto left = [&] {
-    if (store->care() != nullptr) {
-      const std::size_t due = store->care()->count_due(Removal::purge, now(), 100);
-      CHECK(store->purge(now(), 100) == due);
-    } else {
-      (void)store->purge(now(), 100);
-    }
+    const std::size_t due = store->services().count_due(Removal::purge, now(), 100);
+    CHECK(store->purge(now(), 100) == due);
     Numbers numbers = numbers_of(store->query({}, {}));
     std::erase(numbers, "last");  // may stay in a table that would give its key again
     return numbers;
@@ -378,7 +384,7 @@ TEST_CASE_METHOD(Subscribed, "an event is purged when all subscriptions are done
   CHECK(left().empty());
 }
 
-TEST_CASE_METHOD(SubscribedAndArchiving, "an event is archived when all subscriptions are done with it") {
+TEST_CASE_METHOD(SubscribedAndArchiving, "an event is archived when all subscriptions are done with it", "[built-in]") {
   append({"before"});
   subscribe(subscription_named("one"));
   refuse("one", "owed", Outcome::retry("HTTP 500"));
@@ -398,7 +404,8 @@ TEST_CASE_METHOD(SubscribedAndArchiving, "an event is archived when all subscrip
   CHECK(marked == std::vector{get("owed").id});
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription with a corrupt definition is paused, loses no event and blocks no other") {
+TEST_CASE_METHOD(Subscribed, "a subscription with a corrupt definition is paused, loses no event and blocks no other",
+                 "[built-in]") {
   subscribe(subscription_named("spoilt"));
   ISubscriptionTables& tables = *store->subscription_tables();
   const char* definition = GENERATE("{", R"({"to": "test:", "rate": "fast"})");
@@ -413,7 +420,8 @@ TEST_CASE_METHOD(Subscribed, "a subscription with a corrupt definition is paused
   CHECK(subscribers["spoilt"].taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a config file's subscription hides its secret, and is served only with that file") {
+TEST_CASE_METHOD(Subscribed, "a config file's subscription hides its secret, and is served only with that file",
+                 "[built-in]") {
   Subscription own = subscription_named("own");
   own.to = "https://user:hunter2@example.com/hook";
   own.secret = "whsec_hunter2";

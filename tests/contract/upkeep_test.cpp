@@ -103,7 +103,7 @@ TEST_CASE_METHOD(Upkeep, "a reason to cancel is kept to 1000 characters", "[upke
   CHECK(get("new").fail_reason == std::string(1000, 'x'));
 }
 
-TEST_CASE_METHOD(UpkeepWithArchive, "archive moves finished events and nothing else", "[upkeep][archive]") {
+TEST_CASE_METHOD(UpkeepWithArchive, "archive moves finished events and nothing else", "[upkeep][archive][built-in]") {
   const auto before = all();
   CHECK(store->archive(now(), 100) == 2);
   CHECK(store->archive(now(), 100) == 0);
@@ -117,7 +117,8 @@ TEST_CASE_METHOD(UpkeepWithArchive, "archive moves finished events and nothing e
   CHECK(get("done").archived);
 }
 
-TEST_CASE_METHOD(UpkeepWithArchive, "archive goes by the last change and stops at its limit", "[upkeep][archive]") {
+TEST_CASE_METHOD(UpkeepWithArchive, "archive goes by the last change and stops at its limit",
+                 "[upkeep][archive][built-in]") {
   add_in(Status::cancelled, "late");
   CHECK(store->archive(now() - 1min, 100) == 0);  // changed exactly then: not before
   CHECK(store->archive(now(), 0) == 0);
@@ -129,7 +130,7 @@ TEST_CASE_METHOD(UpkeepWithArchive, "archive goes by the last change and stops a
   CHECK(store->archive(now() + 1us, 100) == 1);
 }
 
-TEST_CASE_METHOD(UpkeepWithArchive, "purge removes finished events, archived ones first", "[upkeep][purge]") {
+TEST_CASE_METHOD(UpkeepWithArchive, "purge removes finished events, archived ones first", "[upkeep][purge][built-in]") {
   REQUIRE(store->archive(now(), 1) == 1);  // "done"
   CHECK(store->purge(now(), 0) == 0);
   CHECK(store->purge(now(), 1) == 1);
@@ -142,7 +143,7 @@ TEST_CASE_METHOD(UpkeepWithArchive, "purge removes finished events, archived one
   CHECK(store->stats({}).purged == 2);
 }
 
-TEST_CASE_METHOD(UpkeepWithArchive, "purge goes by the last change, archived or not", "[upkeep][purge]") {
+TEST_CASE_METHOD(UpkeepWithArchive, "purge goes by the last change, archived or not", "[upkeep][purge][built-in]") {
   REQUIRE(store->archive(now(), 1) == 1);
   CHECK(store->purge(now() - 1min, 100) == 0);
   add_in(Status::cancelled, "late");

@@ -87,7 +87,7 @@ TEST_CASE_METHOD(Viewing, "a scheduled event ages from its due time, also while 
   CHECK(count_store(*store).backlog.oldest == due);
 }
 
-TEST_CASE_METHOD(Viewing, "the recent attempts are those of all events, the newest first") {
+TEST_CASE_METHOD(Viewing, "the recent attempts are those of all events, the newest first", "[built-in]") {
   const Event first = add_in(Status::failed, "first");
   const Event second = add_dead("second");
   const std::vector<AttemptOfEvent> attempts = store->recent_attempts(2);
@@ -97,7 +97,8 @@ TEST_CASE_METHOD(Viewing, "the recent attempts are those of all events, the newe
   CHECK(store->recent_attempts(1).size() == 1);
 }
 
-TEST_CASE_METHOD(Viewing, "send makes a scheduled event due immediately, for its route and its subscriptions") {
+TEST_CASE_METHOD(Viewing, "send makes a scheduled event due immediately, for its route and its subscriptions",
+                 "[built-in]") {
   REQUIRE(Subscriptions{*store}.add(subscription_named("audit")));
   append_many("reminder", 1, 2, now() + 20h);
   Subscribers subscribers;

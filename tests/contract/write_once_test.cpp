@@ -9,6 +9,7 @@
 
 #include "contract/subscription_fixture.hpp"
 #include "support/property.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
 
 namespace waybill::test {
@@ -63,7 +64,8 @@ class WritingOnce : public Contract {
 };
 
 TEST_CASE_METHOD(WritingOnce,
-                 "write-once: a row is not updated until its event is delivered, and then looks like any success") {
+                 "write-once: a row is not updated until its event is delivered, and then looks like any success",
+                 "[built-in]") {
   start_busy();
   append({"e"});
   const Event before = get("e");
@@ -82,7 +84,8 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(test::succeed(*worker, taken[0]) == SettleStatus::fenced);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: marking a range of ids as delivered skips the scheduled events within it") {
+TEST_CASE_METHOD(WritingOnce, "write-once: marking a range of ids as delivered skips the scheduled events within it",
+                 "[built-in]") {
   start_busy(1000);
   append_many("a", 1, 100);
   append_many("later", 1, 1, now() + 1h);
@@ -95,7 +98,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: marking a range of ids as delivered s
   for (const char* number : {"later1", "later2", "later3"}) CHECK(status_of(number) == Status::pending);
 }
 
-TEST_CASE_METHOD(WritingOnce, "a claim of listed ids does not touch a row whose id now belongs to another event") {
+TEST_CASE_METHOD(WritingOnce, "a claim of listed ids does not touch a row whose id now belongs to another event",
+                 "[built-in]") {
   append({"meant", "other"});
   const Event other = get("other");
   const ClaimRestriction restriction{.scope = ClaimRestriction::Scope::listed,
@@ -107,8 +111,8 @@ TEST_CASE_METHOD(WritingOnce, "a claim of listed ids does not touch a row whose 
   CHECK(get("other") == other);
 }
 
-TEST_CASE_METHOD(WritingOnce,
-                 "write-once: under light traffic events are claimed normally, and no partition is leased") {
+TEST_CASE_METHOD(WritingOnce, "write-once: under light traffic events are claimed normally, and no partition is leased",
+                 "[built-in]") {
   worker = start("a", 100);
   for (const char* number : {"e1", "e2", "e3"}) {
     append({number});
@@ -121,7 +125,8 @@ TEST_CASE_METHOD(WritingOnce,
 }
 
 TEST_CASE_METHOD(WritingOnce,
-                 "write-once: a failure counts an attempt and blocks its aggregate, and a release does neither") {
+                 "write-once: a failure counts an attempt and blocks its aggregate, and a release does neither",
+                 "[built-in]") {
   start_busy();
   for (const char* number : {"x1", "x2"}) append(make_event(number, "x"));
   append({"other"});
@@ -140,7 +145,8 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"x1", "x2"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: in a burst, row updates lag behind deliveries by no more than the limit") {
+TEST_CASE_METHOD(WritingOnce, "write-once: in a burst, row updates lag behind deliveries by no more than the limit",
+                 "[built-in]") {
   start_busy(250);
   append_many("e", 1, 650);
   std::uint64_t most = 0;
@@ -159,7 +165,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: in a burst, row updates lag behind de
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: deliveries that were recorded before a crash are not repeated") {
+TEST_CASE_METHOD(WritingOnce, "write-once: deliveries that were recorded before a crash are not repeated",
+                 "[built-in]") {
   record_two();
   const Timestamp delivered = now();
   CHECK(recorded_delivery(*store, get("e2")) == delivered);
@@ -177,9 +184,9 @@ TEST_CASE_METHOD(WritingOnce, "write-once: deliveries that were recorded before 
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a damaged or mismatched delivery record loses no event") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a damaged or mismatched delivery record loses no event", "[built-in]") {
   record_two();
-  const std::string name = store->write_once_table()->note_names("delivered ").at(0);
+  const std::string name = store->services().write_once_table()->note_names("delivered ").at(0);
   const std::string text = *store->note(name);
   store->set_note(name, GENERATE_COPY(as<std::string>{}, "", text.substr(0, text.rfind(' ')), text + "!",
                                       text.substr(0, text.find(':')) + ":1 1"));
@@ -191,8 +198,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a damaged or mismatched delivery reco
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce,
-                 "write-once: cancel skips events that are recorded as delivered, but not those in flight") {
+TEST_CASE_METHOD(WritingOnce, "write-once: cancel skips events that are recorded as delivered, but not those in flight",
+                 "[built-in]") {
   record_two();
   const std::vector<Event> taken = take();
   CHECK(store->cancel({}, "not wanted", 10) == 1);
@@ -202,7 +209,8 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(status_of("e3") == Status::cancelled);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a relay that has lost its partitions is fenced and changes no row") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a relay that has lost its partitions is fenced and changes no row",
+                 "[built-in]") {
   start_busy(GENERATE(0U, 100U));
   append_many("e", 1, 3);
   const std::vector<Event> stale = take(claim_request(3));
@@ -222,7 +230,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a relay that has lost its partitions 
   CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a partition moves to another relay only after its events are acknowledged") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a partition moves to another relay only after its events are acknowledged",
+                 "[built-in]") {
   start_busy(1000);
   append_many("e", 1, 200);
   const std::vector<Event> under_way = take(claim_request(200));
@@ -243,7 +252,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a partition moves to another relay on
   CHECK(deliver_all(*other, claim_request()).size() == 100 - first);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not keep other events from being delivered") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not keep other events from being delivered",
+                 "[built-in]") {
   start_busy(100);
   std::vector<NewEvent> events = make_events("blocked", 101);
   for (NewEvent& event : events) {
@@ -256,7 +266,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not ke
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"free"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass delivered events until their rows are updated") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass delivered events until their rows are updated",
+                 "[built-in]") {
   record_two();
   const PublishedRequest request{.owner = "relay-a"};
   CHECK(worker->published(request).in_progress == Position{now(), get("e1").id});
@@ -272,7 +283,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass delivered even
 }
 
 TEST_CASE_METHOD(WritingOnce,
-                 "write-once: with purge, a delivered row is deleted instead of updated, and all counts add up") {
+                 "write-once: with purge, a delivered row is deleted instead of updated, and all counts add up",
+                 "[built-in]") {
   start_busy(GENERATE(0U, 1000U), true);
   append_many("e", 1, 150);
   if (GENERATE(false, true)) (void)store->rollup(10);
@@ -290,7 +302,8 @@ TEST_CASE_METHOD(WritingOnce,
 
 using SubscribedOnce = WithSubscribers<WritingOnce>;
 
-TEST_CASE_METHOD(SubscribedOnce, "a subscription gets events that a write-once relay already delivered to a route") {
+TEST_CASE_METHOD(SubscribedOnce, "a subscription gets events that a write-once relay already delivered to a route",
+                 "[built-in]") {
   start_busy(100, GENERATE(false, true));
   subscribe(subscription_named("s"));
   append_many("e", 1, 3);
@@ -299,7 +312,8 @@ TEST_CASE_METHOD(SubscribedOnce, "a subscription gets events that a write-once r
   CHECK(subscribers["s"].taken == Numbers{"e1", "e2", "e3"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: acknowledging several batches together keeps their replay positions") {
+TEST_CASE_METHOD(WritingOnce, "write-once: acknowledging several batches together keeps their replay positions",
+                 "[built-in]") {
   start_busy(100);
   append_many("e", 1, 3);
   std::vector<Event> taken = take(claim_request(1));
@@ -312,7 +326,8 @@ TEST_CASE_METHOD(WritingOnce, "write-once: acknowledging several batches togethe
 }
 
 TEST_CASE_METHOD(WritingOnce,
-                 "write-once: a slow delivery gets a normal claim, and a cancel during it is marked as too late") {
+                 "write-once: a slow delivery gets a normal claim, and a cancel during it is marked as too late",
+                 "[built-in]") {
   start_busy();
   append_many("e", 1, 2);
   const std::vector<Event> taken = take();
@@ -327,7 +342,8 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(get("e1").publish_status == Status::succeeded);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: two workers deliver each event once and in order, in any interleaving") {
+TEST_CASE_METHOD(WritingOnce, "write-once: two workers deliver each event once and in order, in any interleaving",
+                 "[built-in]") {
   int round = 0;
   const auto property = [&] {
     const std::string prefix = "r" + std::to_string(++round) + '-';

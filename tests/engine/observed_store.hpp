@@ -7,7 +7,9 @@
 #include <set>
 #include <string>
 
+#include "support/forwarding_services.hpp"
 #include "support/forwarding_tables.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {
@@ -119,10 +121,10 @@ class ObservedTables final : public ForwardingTables {
   Observation& seen_;
 };
 
-class ObservedStore final : public ForwardingRepository {
+class ObservedStore final : public ForwardingServices {
  public:
   ObservedStore(std::unique_ptr<IEventRepository> inner, Observation& seen)
-      : ForwardingRepository(std::move(inner)), seen_(seen) {}
+      : ForwardingServices(std::move(inner)), seen_(seen) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override { return at("append").append(events); }
   ClaimResult claim(const ClaimRequest& request) override { return at("claim").claim(request); }
@@ -141,7 +143,9 @@ class ObservedStore final : public ForwardingRepository {
     return at("replace_note").replace_note(name, expected, value);
   }
   ISubscriptionTables* subscription_tables() override { return seen_.has_tables ? &tables_ : nullptr; }
-  IWriteOnceTable* write_once_table() override { return seen_.has_tables ? inner_->write_once_table() : nullptr; }
+  IWriteOnceTable* write_once_table() override {
+    return seen_.has_tables ? inner_->services().write_once_table() : nullptr;
+  }
 
  private:
   IEventRepository& at(const char* call) {

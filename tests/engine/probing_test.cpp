@@ -204,21 +204,6 @@ TEST_CASE_METHOD(Probed, "events that a handler postpones do not reduce the batc
   CHECK(destination->calls == 10);
 }
 
-TEST_CASE_METHOD(Probed, "with a store that can't throttle retries, events for a failing destination stay pending") {
-  class Earlier final : public ForwardingRepository {
-   public:
-    using ForwardingRepository::ForwardingRepository;
-    [[nodiscard]] StoreTraits store_traits() const override { return {}; }
-  } earlier(make_memory_repository(database));
-  restart(earlier);
-  append_many(3, "bad");
-  run_for(1h);
-  CHECK(get("bad0").publish_status == Status::pending);
-  CHECK(get("bad0").max_retry_count == 5);
-  CHECK(destination->seen.size() < 500);
-  routed.reset();
-}
-
 TEST_CASE_METHOD(Probed, "a webhook subscription gets 40 attempts, and stops failing once its retries are cancelled") {
   REQUIRE(subscriptions.add({.name = "a", .to = "https://example.com/"}));
   append_many(3, "bad");

@@ -2,6 +2,7 @@
 
 #include "engine/engine_fixture.hpp"
 #include "engine/observed_store.hpp"
+#include "support/forwarding_services.hpp"
 #include "waybill/origin.hpp"
 
 namespace waybill::test {
@@ -96,15 +97,14 @@ TEST_CASE_METHOD(Receiving,
 }
 
 /// Looks numbers up together, and never finds one: a replica that lags behind does so.
-class FindsNothing final : public ForwardingRepository, public IOriginStore {
+class FindsNothing final : public ForwardingServices {
  public:
   FindsNothing(std::unique_ptr<IEventRepository> inner, Observation& seen)
-      : ForwardingRepository(std::move(inner)), seen_(seen) {}
+      : ForwardingServices(std::move(inner)), seen_(seen) {}
   std::vector<Event> find_all(std::span<const std::string>) override {
     seen_.reach("find_all");
     return {};
   }
-  void add_note(std::string_view, std::string_view) override {}
 
  private:
   Observation& seen_;

@@ -1,6 +1,7 @@
 // Write-once batches that are mixed, cut short, or settled by two threads.
 
 #include "engine/write_once_fixture.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -224,7 +225,7 @@ TEST_CASE_METHOD(WithoutClaims,
 
 TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record with a damaged fingerprint marks no row as delivered") {
   record_two();
-  const std::string name = store->write_once_table()->note_names("delivered ").at(0);
+  const std::string name = store->services().write_once_table()->note_names("delivered ").at(0);
   store->set_note(name, store->note(name).value() + "!");
   CHECK_FALSE(recorded_delivery(*store, get("e1")));
 }

@@ -2,6 +2,7 @@
 // over.
 
 #include "engine/write_once_fixture.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -96,7 +97,7 @@ TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record is kept if updati
 
 TEST_CASE_METHOD(WithoutClaims, "write-once: losing a delivery record repeats no event while its relay is running") {
   record_two();
-  IWriteOnceTable& table = *store->write_once_table();
+  IWriteOnceTable& table = *store->services().write_once_table();
   table.erase_notes(table.note_names("delivered "));
   clock->advance(20s);
   CHECK(deliver_all(*worker) == Names{"e3"});
@@ -179,7 +180,7 @@ TEST_CASE_METHOD(WithoutClaims, "write-once: applying the delivery records at sh
 
 TEST_CASE_METHOD(WithoutClaims, "write-once: a malformed delivery record is erased, and marks no row as delivered") {
   record_two();
-  const std::string name = store->write_once_table()->note_names("delivered ").at(0);
+  const std::string name = store->services().write_once_table()->note_names("delivered ").at(0);
   const std::string text = store->note(name).value();
   const std::size_t last = text.rfind(' ') + 1;
   const auto with = [&](std::size_t at, const char* more) { return std::string(text).insert(at, more); };

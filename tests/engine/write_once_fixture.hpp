@@ -7,6 +7,8 @@
 #include <set>
 
 #include "engine/engine_fixture.hpp"
+#include "support/forwarding_services.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/write_once.hpp"
@@ -33,10 +35,10 @@ struct Meddling {
   std::size_t longest_list{0};  ///< No request for new events had a higher limit.
 };
 
-class MeddledRepository final : public ForwardingRepository, private IWriteOnceTable {
+class MeddledRepository final : public ForwardingServices, private IWriteOnceTable {
  public:
   MeddledRepository(std::unique_ptr<IEventRepository> inner, Meddling& meddling)
-      : ForwardingRepository(std::move(inner)), meddling_(meddling) {}
+      : ForwardingServices(std::move(inner)), meddling_(meddling) {}
 
   ClaimResult claim(const ClaimRequest& request) override {
     meddling_.reach(Call::claim);
@@ -107,7 +109,7 @@ class MeddledRepository final : public ForwardingRepository, private IWriteOnceT
   }
 
   Meddling& meddling_;
-  IWriteOnceTable& table_{*inner_->write_once_table()};
+  IWriteOnceTable& table_{*inner_->services().write_once_table()};
 };
 
 /// Use with TEST_CASE_METHOD. `worker` belongs to the relay "a".

@@ -4,8 +4,8 @@
 #include <thread>
 
 #include "mysql/mysql_fixture.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/relay_runner.hpp"
-#include "waybill/store_care.hpp"
 
 namespace waybill::test {
 namespace {
@@ -24,7 +24,7 @@ class Dozing : protected OnSharedServers {
 
   std::unique_ptr<IEventRepository> other = open();
   std::unique_ptr<IEventRepository> store = open();
-  IStoreCare& care = *store->care();
+  detail::StoreServices& care = store->services();
 };
 
 TEST_CASE_METHOD(Dozing, "the idle check reports each change that a claim would find exactly once", "[idle]") {
@@ -96,11 +96,11 @@ class Counted : protected OnPrivateServers {
 
 TEST_CASE_METHOD(Counted, "an idle check costs two SQL statements", "[idle]") {
   const std::unique_ptr<IEventRepository> store = open();
-  (void)store->care()->has_news();
+  (void)store->services().has_news();
   const long before = statements();
   for (int round = 0; round < 20; ++round) {
-    store->care()->doze(0ms);
-    CHECK_FALSE(store->care()->has_news());
+    store->services().doze(0ms);
+    CHECK_FALSE(store->services().has_news());
   }
   CHECK(statements() - before < 50);  // Every 10 s it also asks whether the server is read-only.
 }

@@ -10,7 +10,7 @@
 #include "support/temp_dir.hpp"
 #include "waybill/backends/backup.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
 
@@ -181,7 +181,7 @@ class Tour : protected OnPrivateServers {
     MysqlOptions zoned = server.new_database();
     REQUIRE(Subscriptions(*open_mysql(zoned)).add({.name = "first", .to = "test:"}));
     zoned.time_zone = "+08:00";
-    (void)open_mysql(zoned)->care()->writer_findings();
+    (void)open_mysql(zoned)->services().writer_findings();
     (void)value_of(zoned, kMysqlShopTable);
     (void)value_of(zoned, "ALTER TABLE shop_event MODIFY created BIGINT");
     zoned.mode = OpenMode::create;

@@ -6,6 +6,7 @@
 #include "support/patience.hpp"
 #include "support/postgres_server.hpp"
 #include "support/store_calls.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
 
 namespace waybill::test {
@@ -91,7 +92,7 @@ TEST_CASE_METHOD(PostgresDatabase,
   --request.full_scan;
   insert(500'000, "a", 0);
   insert(2'000'000, "a", 0);
-  CHECK(store->write_once_table()->list_new({.limit = 10, .most_blockers = 10}).ids ==
+  CHECK(store->services().write_once_table()->list_new({.limit = 10, .most_blockers = 10}).ids ==
         std::vector<std::int64_t>{500'000, 2'000'000});
   Numbers claimed;
   REQUIRE(eventually([&] { return !(claimed = numbers_of(store->claim(request).events)).empty(); }));

@@ -4,6 +4,7 @@
 #include <latch>
 
 #include "support/catch.hpp"
+#include "support/forwarding_services.hpp"
 #include "support/process.hpp"
 #include "support/store_calls.hpp"
 #include "support/temp_dir.hpp"
@@ -55,13 +56,13 @@ TEST_CASE("figures come from the store, and the last ones stay while it is away"
 }
 
 /// Counts when it may.
-class SlowRepository final : public ForwardingRepository {
+class SlowRepository final : public ForwardingServices {
  public:
   SlowRepository(std::unique_ptr<IEventRepository> inner, std::latch& may_count)
-      : ForwardingRepository(std::move(inner)), may_count_(may_count) {}
+      : ForwardingServices(std::move(inner)), may_count_(may_count) {}
   EventCounts count_all() override {
     may_count_.wait();
-    return ForwardingRepository::count_all();
+    return ForwardingServices::count_all();
   }
 
  private:

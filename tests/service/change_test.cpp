@@ -20,29 +20,13 @@ class Changing : public WatchedStore {
   }
 };
 
-/// A store of the user's that was written before EventFilter::ids.
-class StoreIgnoringIds final : public ForwardingRepository {
- public:
-  using ForwardingRepository::ForwardingRepository;
-  std::vector<Event> query(const EventFilter& filter, const Page& page) override {
-    return inner_->query(without_ids(filter), page);
-  }
-  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
-    return inner_->cancel(without_ids(filter), reason, limit);
-  }
-
- private:
-  static EventFilter without_ids(EventFilter filter) {
-    filter.ids.reset();
-    return filter;
-  }
-};
-
 /// As an existing table does with a row that is invalid, it leaves the event dead.
 class StoreRefusingRetries final : public ForwardingRepository {
  public:
   using ForwardingRepository::ForwardingRepository;
-  std::size_t requeue(const EventFilter& /*filter*/, std::size_t /*limit*/) override { return 0; }
+  std::size_t change(const EventFilter& /*filter*/, const EventChange& /*change*/, std::size_t /*limit*/) override {
+    return 0;
+  }
 };
 
 }  // namespace
@@ -115,15 +99,6 @@ TEST_CASE_METHOD(Changing,
   CHECK(totals == std::vector<std::size_t>{2, 3});
   CHECK(status_of("b1") == Status::pending);
   CHECK(refusal_of([&] { (void)cancel_events(*store, {.batch = 0}); }) == "a batch must have at least one event");
-}
-
-TEST_CASE_METHOD(Changing, "cancelling by a pattern is refused on a store that ignores EventFilter::ids") {
-  append_numbered({"a1", "b1"});
-  StoreIgnoringIds old{watched.connect()};
-  const ChangeRequest by_pattern{.search = make_search(old, {{"event_no_like", "a"}})};
-  CHECK(contains(refusal_of([&] { (void)cancel_events(old, by_pattern); }), "this store ignores EventFilter::ids"));
-  CHECK(plain->backlog().pending == 2);
-  CHECK(cancel_events(old, {}).changed == 2);
 }
 
 TEST_CASE_METHOD(Changing, "a replay selects events by their event numbers, or else by a search") {

@@ -1,6 +1,7 @@
 // Why an event or a destination waits, and what is to be done about it.
 
 #include "service/service_fixture.hpp"
+#include "support/forwarding_services.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -225,8 +226,8 @@ TEST_CASE_METHOD(Explaining, "a search for dead events includes dead subscriptio
 }
 
 TEST_CASE_METHOD(Explaining, "the backlog's age is still reported if its oldest event is delivered during the count") {
-  struct LosingTheFirst final : ForwardingRepository {
-    using ForwardingRepository::ForwardingRepository;
+  struct LosingTheFirst final : ForwardingServices {
+    using ForwardingServices::ForwardingServices;
     Backlog backlog() override { return {1, 0, 0, std::nullopt, 0}; }
   } racing(make_memory_repository(database));
   append_numbered({"e1"});

@@ -75,10 +75,4 @@ TEST_CASE_METHOD(WatchedStore, "with a preset, a down route's next try is estima
   CHECK(next_try < down + 20s);
 }
 
-TEST_CASE_METHOD(WatchedStore, "the default replace_note() writes only if the old value is the expected one") {
-  CHECK(store->IEventQueries::replace_note("turn", "", "a"));
-  CHECK_FALSE(store->IEventQueries::replace_note("turn", "", "b"));
-  CHECK(store->note("turn") == "a");
-}
-
 }  // namespace waybill::test

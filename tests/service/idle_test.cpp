@@ -2,18 +2,15 @@
 
 #include "service/service_fixture.hpp"
 #include "waybill/admin.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
 
 /// A server that has news only when the test says so.
-struct PlayedServer final : IStoreCare {
-  std::size_t count_due(Removal /*removal*/, Timestamp /*before*/, std::size_t /*most*/) override { return 0; }
-  void work_in_background() override {}
-  std::size_t return_space(std::size_t /*pages*/) override { return 0; }
-  bool has_undated() override { return false; }
-  [[nodiscard]] bool can_doze() const noexcept override { return is_server; }
+struct PlayedServer final : detail::StoreServices {
+  using StoreServices::StoreServices;
+  [[nodiscard]] bool is_on_server() const noexcept override { return is_server; }
   void doze(Duration timeout) override { std::this_thread::sleep_for(timeout); }
   bool has_news() override {
     ++looks;
@@ -40,7 +37,7 @@ class Idling : public ServiceFixture {
     return look;
   }
 
-  PlayedServer server;
+  PlayedServer server{*plain};
 };
 
 TEST_CASE_METHOD(Idling, "the production preset lets an idle relay poll a database server only once a second") {

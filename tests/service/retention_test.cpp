@@ -13,14 +13,12 @@ namespace waybill::test {
 namespace {
 
 /// The maintenance of a SQL store.
-struct PlayedCare final : IStoreCare {
+struct PlayedCare final : detail::StoreServices {
+  using StoreServices::StoreServices;
   std::size_t count_due(Removal /*removal*/, Timestamp /*before*/, std::size_t /*most*/) override {
     fail_if_told();
     return due;
   }
-  void work_in_background() override {}
-  std::size_t return_space(std::size_t /*pages*/) override { return 0; }
-  bool has_undated() override { return false; }
   std::vector<Finding> writer_findings() override {
     fail_if_told();
     return {{Finding::Level::warning, "trigger", "a trigger is missing", "create it"}};
@@ -48,7 +46,7 @@ class Cleaning : InVirtualTime, public WatchedStore {
 
   Retention retention{.purge_after = 1h};
   Janitor::Rest rest{[](Duration) { return true; }};
-  PlayedCare sql_care;
+  PlayedCare sql_care{*plain};
   const LogSink no_log{[](LogLevel, std::string_view) {}};
 };
 
@@ -155,17 +153,12 @@ TEST_CASE_METHOD(Cleaning, "maintenance that can't read who is in charge reports
   CHECK(report.purged == 0);
 }
 
-TEST_CASE_METHOD(Cleaning,
-                 "maintenance updates the daily counts once, and reports a failure unless the table has no counts") {
+TEST_CASE_METHOD(Cleaning, "maintenance updates the daily counts once, and reports a failure") {
   append_numbered({"e1"});
   CHECK(pass().days == 1);
   CHECK(calls.count("rollup") == 1);
   clock->advance(1h);
   calls.fail("rollup", ErrorCode::busy);
-  CHECK(pass().errors.size() == 1);
-  calls.fail("rollup", ErrorCode::invalid);
-  CHECK(pass().errors.empty());
-  care = &sql_care;  // A SQL store knows which of its tables keep counts, so this is a row that it has refused.
   CHECK(pass().errors.size() == 1);
 }
 

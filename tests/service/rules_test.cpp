@@ -58,7 +58,9 @@ class Ruled : public ServiceFixture {
       REQUIRE(eventually([&] {
         const std::vector<Event> all = plain->query({}, {});
         return std::none_of(all.begin(), all.end(), [&](const Event& one) {
-          return one.publish_status == Status::in_progress || is_claimable(one, clock->now());
+          // A relay holds back most of the due retries of a failing destination.
+          const bool may_be_held = all.size() > 1 && one.publish_status == Status::failed;
+          return one.publish_status == Status::in_progress || (is_claimable(one, clock->now()) && !may_be_held);
         });
       }));
       clock->advance(step);
@@ -280,8 +282,9 @@ TEST_CASE_METHOD(Ruled,
   CHECK(delivered.count() == 20);
 }
 
-TEST_CASE_METHOD(Ruled, "with a preset, a single failing event is retried for three days before it is dead") {
-  change({{"preset", "production"}});
+TEST_CASE_METHOD(Ruled, "with a preset, an event whose table allows five attempts is dead only after three days") {
+  traits.default_attempts.clear();
+  (void)change_rules(*store, {{"preset", "production"}});
   append_numbered({"E1"});
   answer = [](const Event&) { return Outcome::retry("HTTP 500"); };
   drain_for(72h, 6h);
@@ -299,7 +302,8 @@ TEST_CASE_METHOD(Ruled, "an event that waits for a failing destination is not ov
   append(make_event("E2", "7"));
   answer = [](const Event& event) { return event.event_no == "E2" ? Outcome::delivered() : Outcome::retry("no"); };
   (void)drain();
-  CHECK(status_of("E1") == Status::pending);
+  CHECK(status_of("E1") == Status::failed);
+  CHECK_FALSE(is_dead(plain->find("E1").value()));
   CHECK(delivered.count() == 0);
 }
 

@@ -5,6 +5,7 @@
 #include "support/text.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/published.hpp"
 
 namespace waybill::test {
@@ -129,10 +130,10 @@ TEST_CASE_METHOD(Searching, "scanning a subscription's deliveries covers all pag
 
 TEST_CASE_METHOD(Searching, "the default scan() queries page by page, and stops when the callback asks") {
   REQUIRE(plain->append(make_events("e", 501)).size() == 501);
-  store->IEventQueries::scan({}, everything, visit_until(""));
+  detail::StoreServices(*store).scan({}, everything, visit_until(""));
   CHECK(visited == 501);
   CHECK(calls.count("query") == 2);
-  store->IEventQueries::scan({}, everything, visit_until("e2"));
+  detail::StoreServices(*store).scan({}, everything, visit_until("e2"));
   CHECK(visited == 2);
 }
 

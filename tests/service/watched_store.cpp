@@ -2,6 +2,7 @@
 
 #include <atomic>
 
+#include "support/forwarding_services.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -9,10 +10,10 @@
 namespace waybill::test {
 namespace {
 
-class WatchedConnection final : public ForwardingRepository {
+class WatchedConnection final : public ForwardingServices {
  public:
   explicit WatchedConnection(WatchedStore& owner)
-      : ForwardingRepository(make_memory_repository(owner.database)), owner_(owner) {}
+      : ForwardingServices(make_memory_repository(owner.database)), owner_(owner) {}
 
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
     return after("query").query(filter, page);
@@ -28,10 +29,10 @@ class WatchedConnection final : public ForwardingRepository {
   }
   Backlog backlog() override { return after("backlog").backlog(); }
   std::vector<ChannelBacklog> backlog_by_channel() override { return after("backlog_by_channel").backlog_by_channel(); }
-  std::size_t requeue(const EventFilter& filter, std::size_t limit) override {
-    return after("requeue").requeue(filter, limit);
+  std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override {
+    return after(change.kind == EventChange::Kind::requeue ? "requeue" : "change").change(filter, change, limit);
   }
-  std::size_t purge(Timestamp before, std::size_t limit) override { return after("purge").purge(before, limit); }
+  std::size_t remove(const PurgeRequest& request) override { return after("purge").remove(request); }
   RollupResult rollup(std::size_t limit) override { return after("rollup").rollup(limit); }
 
   std::optional<std::string> note(std::string_view name) override {
@@ -45,9 +46,18 @@ class WatchedConnection final : public ForwardingRepository {
   }
 
   [[nodiscard]] StoreTraits store_traits() const override { return owner_.traits; }
-  IStoreCare* care() override { return owner_.care; }
+  std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
+    return played().count_due(removal, before, most);
+  }
+  std::vector<Finding> writer_findings() override { return played().writer_findings(); }
+  [[nodiscard]] bool is_on_server() const noexcept override { return played().is_on_server(); }
+  void doze(Duration timeout) override { played().doze(timeout); }
+  bool has_news() override { return played().has_news(); }
 
  private:
+  [[nodiscard]] detail::StoreServices& played() const {
+    return owner_.care != nullptr ? *owner_.care : inner_services_;
+  }
   IEventRepository& after(const std::string& call, std::string_view note_name = {}) {
     owner_.calls.reach(call);
     if (!note_name.empty()) owner_.calls.reach(call + " " + std::string{note_name});

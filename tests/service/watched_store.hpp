@@ -11,6 +11,7 @@
 #include "support/manual_clock.hpp"
 #include "support/store_calls.hpp"
 #include "waybill/backends/memory.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/error.hpp"
 #include "waybill/store.hpp"
 #include "waybill/subscriptions.hpp"
@@ -65,8 +66,8 @@ class WatchedStore {
   std::shared_ptr<ManualClock> clock{std::make_shared<ManualClock>()};
   std::shared_ptr<MemoryDatabase> database;
   StoreCalls calls;
-  StoreTraits traits;         ///< What the watched connections say of the store.
-  IStoreCare* care{nullptr};  ///< Their IEventUpkeep::care().
+  StoreTraits traits;                    ///< What the watched connections say of the store.
+  detail::StoreServices* care{nullptr};  ///< If it is set, it answers their questions of maintenance and of news.
   Store watched;
   std::unique_ptr<IEventRepository> store;  ///< A watched connection.
   std::unique_ptr<IEventRepository> plain;  ///< A connection that is not watched.

@@ -13,7 +13,7 @@ waybill_target(waybill_simulation)
 waybill_test_code(waybill_simulation -Og)
 set_target_properties(waybill_simulation PROPERTIES UNITY_BUILD_BATCH_SIZE 7)
 target_include_directories(waybill_simulation PUBLIC ..)
-target_link_libraries(waybill_simulation PUBLIC waybill::backends waybill::transports)
+target_link_libraries(waybill_simulation PUBLIC waybill::backends waybill::transports waybill_manual_store)
 
 # These replace parts of the libraries, which a linker lets only a program's own objects do.
 add_library(waybill_simulated_system OBJECT http_client.cpp random_device.cpp)
@@ -38,13 +38,12 @@ waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulat
 target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources relay/flow_control.cpp relay/flow_limits.cpp relay/gate.cpp event_repository.cpp lifecycle.cpp
+set(core_sources relay/flow_control.cpp relay/flow_limits.cpp relay/gate.cpp store/event_repository.cpp lifecycle.cpp
   relay/relay.cpp retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
-  relay/batch_sender.cpp relay/outcome_settler.cpp relay/route_window.cpp relay/window.cpp)
-set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
-  sqlite/space/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
-  sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim/claim_passes.cpp
-  memory/memory_subscriptions.cpp)  # The last has no fault, but must include the copy of memory_filter.hpp.
+  relay/batch_sender.cpp relay/outcome_settler.cpp relay/route_window.cpp relay/window.cpp store/store_logic.cpp)
+set(backend_sources memory/memory_repository.cpp memory/memory_waits.hpp sqlite/space/sqlite_buffer.cpp
+  sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp sqlite/sqlite_writer.cpp
+  common/claim/claim_passes.cpp)
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)
 set(mutated "${CMAKE_CURRENT_BINARY_DIR}/mutated")
@@ -54,6 +53,9 @@ foreach(source IN LISTS core_sources backend_sources)
   get_filename_component(name "${source}" NAME)
   list(APPEND copies "${mutated}/${name}")
 endforeach()
+set(selection waybill/detail/claim_selection.hpp)
+list(APPEND core_sources core/include/${selection})
+list(APPEND copies "${mutated}/${selection}")
 file(GLOB queries CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/sql/sqlite/queries/*.sql")
 set(originals ${core_sources} ${backend_sources})
 list(TRANSFORM originals PREPEND "${PROJECT_SOURCE_DIR}/")
@@ -85,7 +87,7 @@ foreach(module IN ITEMS core backends)
   waybill_test_code(${target} -w)
   target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:waybill_${module},COMPILE_DEFINITIONS>)
   target_include_directories(${target} PRIVATE
-    .. "${folder}/src/memory" $<TARGET_PROPERTY:waybill_${module},INCLUDE_DIRECTORIES>)
+    .. "${mutated}" "${folder}/src/memory" $<TARGET_PROPERTY:waybill_${module},INCLUDE_DIRECTORIES>)
   add_dependencies(${target} waybill_${module})
   set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
   target_sources(waybill_mutants_tests PRIVATE $<TARGET_OBJECTS:${target}>)

@@ -239,23 +239,19 @@ std::vector<ExpiredLease> FaultyStore::expired(std::size_t limit) {
   return leases;
 }
 
-std::size_t FaultyStore::requeue(const EventFilter& filter, std::size_t limit) {
+// The operator of a history only retries and cancels.
+std::size_t FaultyStore::change(const EventFilter& filter, const EventChange& change, std::size_t limit) {
+  const bool cancels = change.kind == EventChange::Kind::cancel;
   return meddle(
-      "requeue", [&] { return inner_->requeue(filter, limit); },
+      cancels ? "cancel" : "requeue", [&] { return inner_->change(filter, change, limit); },
       [&](std::size_t count, Timestamp now, bool) {
-        world_.tell([&] { return "retries " + std::to_string(count) + " events"; });
-        world_.auditor.requeued(filter, count, now);
-      });
-}
-
-std::size_t FaultyStore::cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) {
-  return meddle(
-      "cancel", [&] { return inner_->cancel(filter, reason, limit); },
-      [&](std::size_t count, Timestamp now, bool) {
-        world_.tell([&] { return "cancels " + std::to_string(count) + " events"; });
-        world_.auditor.cancelled(filter, count, *inner_, now);
+        world_.tell([&] { return (cancels ? "cancels " : "retries ") + std::to_string(count) + " events"; });
+        if (cancels)
+          world_.auditor.cancelled(filter, count, *inner_, now);
+        else
+          world_.auditor.requeued(filter, count, now);
       },
-      world_.scenario.write_once ? 0 : 1);  // The delivery records are written in transactions of their own.
+      cancels && world_.scenario.write_once ? 0 : 1);  // The delivery records are written in transactions of their own.
 }
 
 std::size_t FaultyStore::archive(Timestamp before, std::size_t limit) {
@@ -273,12 +269,12 @@ RollupResult FaultyStore::rollup(std::size_t limit) {
       "rollup", [&] { return inner_->rollup(limit); }, [](const RollupResult&, Timestamp, bool) {}, 0);
 }
 
-std::size_t FaultyStore::purge(Timestamp before, std::size_t limit) {
+std::size_t FaultyStore::purge_through(IEventRepository& /*outer*/, PurgeRequest request) {
   return meddle(
-      "purge", [&] { return inner_->purge(before, limit); },
+      "purge", [&] { return inner_->purge(request.before, request.limit); },
       [&](std::size_t count, Timestamp, bool) {
         world_.tell([&] { return "purges " + std::to_string(count) + " events"; });
-        world_.auditor.purged(before, limit, count, *inner_);
+        world_.auditor.purged(request.before, request.limit, count, *inner_);
       },
       0);
 }
@@ -317,6 +313,7 @@ void FaultyStore::set_note(std::string_view name, std::string_view value) {
 }
 
 ISubscriptionTables* FaultyStore::subscription_tables() {
+  if (inner_->subscription_tables() == nullptr) return nullptr;
   using Task = ISubscriptionTables::Task;
   const auto read_tables = [this](const Task& transaction) {
     (void)read("read of subscriptions", [&] {

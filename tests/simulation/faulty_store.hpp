@@ -7,15 +7,17 @@
 
 #include "simulation/hooked_tables.hpp"
 #include "simulation/world.hpp"
+#include "support/forwarding_services.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::simulation {
 
 /// It belongs to the process of the thread that opens it.
-class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
+class FaultyStore final : public test::ForwardingServices, private IWriteOnceTable {
  public:
   explicit FaultyStore(World& world)
-      : ForwardingRepository(world.open_store()), world_(world), process_(*Process::current()) {}
+      : ForwardingServices(world.open_store()), world_(world), process_(*Process::current()) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override;
   ClaimResult claim(const ClaimRequest& request) override;
@@ -23,16 +25,17 @@ class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override;
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
   std::vector<ExpiredLease> expired(std::size_t limit) override;
-  std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
-  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
+  std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override;
   std::size_t archive(Timestamp before, std::size_t limit) override;
-  std::size_t purge(Timestamp before, std::size_t limit) override;
+  std::size_t purge_through(IEventRepository& outer, PurgeRequest request) override;
   RollupResult rollup(std::size_t limit) override;
   Timestamp now() override;
   std::optional<std::string> note(std::string_view name) override;
   void set_note(std::string_view name, std::string_view value) override;
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override;
-  IWriteOnceTable* write_once_table() override { return this; }
+  IWriteOnceTable* write_once_table() override {
+    return inner_services_.write_once_table() != nullptr ? this : nullptr;
+  }
   ISubscriptionTables* subscription_tables() override;
 
  private:
@@ -46,7 +49,7 @@ class FaultyStore final : public ForwardingRepository, private IWriteOnceTable {
   /// Reads are many, so few of them meet a fault, or a relay would hardly get to write.
   template <class Call>
   auto read(const char* what, Call call) -> decltype(call());
-  [[nodiscard]] IWriteOnceTable& table() { return *inner_->write_once_table(); }
+  [[nodiscard]] IWriteOnceTable& table() { return *inner_->services().write_once_table(); }
   /// Makes the call, or not, and tells `watch(answer, now, heard)` what came of it. `readings`: a caller who dies
   /// within the transaction does so when the store reads the clock for this time; 0: not then.
   template <class Call, class Watch>

@@ -31,6 +31,10 @@ Verdict verdict_of(const World& world) {
 Verdict simulate(const Scenario& given, const StoreKind& kind, History::Reader reader) {
   Scenario scenario = given;
   if (!kind.can_be_bounded) scenario.max_events = 0;
+  if (!kind.is_built_in) {
+    scenario.write_once = scenario.purge_at_once = scenario.has_archive = false;
+    scenario.destinations.resize(scenario.routes);
+  }
   const test::VirtualTime time({.seed = scenario.seed, .start = kStart, .time_slice = kTimeSlice});
   World world(scenario, kind, std::move(reader));
   const SeededRandomDevice random_device(scenario.seed);

@@ -81,6 +81,15 @@ TEST_CASE("every promise holds in many histories on SQLite", "[slow]") {
   (void)require_right(std::max(30, test_rounds(100)), sqlite_store(), is_short, 50);
 }
 
+TEST_CASE("every promise holds in histories on the example store of the manual") {
+  (void)require_right(15, manual_store(), has_faults, 50);
+}
+
+TEST_CASE("every promise holds in many histories on the example store of the manual", "[slow]") {
+  const Happened happened = require_right(std::max(100, test_rounds(300)), manual_store(), is_short, 50);
+  check_came_up(happened, {"answer lost", "cancelled by hand", "clock stepped back", "lease expired", "outage"});
+}
+
 #ifdef WAYBILL_WITH_MYSQL
 TEST_CASE("every promise holds in histories on MySQL and MariaDB", "[slow]") {
   const auto is_small = [](const Scenario& one) {

@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 
+#include "support/manual_store.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/backends/sqlite.hpp"
@@ -45,6 +46,13 @@ OpenStore make_mysql(const test::MysqlServer& server, std::shared_ptr<const IClo
 
 StoreKind memory_store() { return {"memory", make_memory, false}; }
 
+StoreKind manual_store() {
+  const auto make = [](std::shared_ptr<const IClock> clock, const Scenario& /*scenario*/) -> OpenStore {
+    return [store = vector_store(std::move(clock))] { return store.connect(); };
+  };
+  return {"manual", make, false, false, false};
+}
+
 StoreKind sqlite_store() { return {"sqlite", make_sqlite}; }
 
 std::vector<StoreKind> server_stores() {
@@ -60,13 +68,15 @@ std::vector<StoreKind> server_stores() {
 
 std::vector<StoreKind> stores_named(const std::string& name) {
   if (name == "memory") return {memory_store()};
+  if (name == "manual") return {manual_store()};
   if (name == "sqlite") return {sqlite_store()};
   if (name == "local") return {memory_store(), sqlite_store()};
   if (name == "servers") return server_stores();
   if (name == "mariadb" || name == "mysql")
     for (StoreKind& kind : server_stores())
       if (kind.name == name) return {std::move(kind)};
-  throw std::runtime_error("no store '" + name + "' here; there are memory, sqlite, local, servers, mariadb and mysql");
+  throw std::runtime_error("no store '" + name +
+                           "' here; there are memory, manual, sqlite, local, servers, mariadb and mysql");
 }
 
 }  // namespace waybill::simulation

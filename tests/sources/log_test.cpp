@@ -9,6 +9,7 @@
 
 #include "source/buffered_events.hpp"
 #include "support/catch.hpp"
+#include "support/forwarding_services.hpp"
 #include "support/patience.hpp"
 #include "support/seed.hpp"
 #include "support/temp_dir.hpp"
@@ -296,9 +297,9 @@ TEST_CASE("a drain delivers a log that is larger than its buffer, and leaves not
 
 TEST_CASE("a durable store behind a decorator keeps its delivered events, even if it hides that it is durable") {
   const VirtualTime time;
-  struct Silent final : ForwardingRepository {
-    using ForwardingRepository::ForwardingRepository;
-    IConsumingStore* consuming() override { return nullptr; }
+  struct Silent final : ForwardingServices {
+    using ForwardingServices::ForwardingServices;
+    [[nodiscard]] bool is_durable() const noexcept override { return false; }
   };
   const bool is_silent = GENERATE(false, true);
   const TempDir folder{"waybill-log", quick_root()};

@@ -2,7 +2,7 @@
 
 #include "sources/scripted_source.hpp"
 #include "waybill/binary_body.hpp"
-#include "waybill/consuming_store.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/new_event.hpp"
 
 namespace waybill::test {
@@ -12,7 +12,7 @@ namespace {
 void keep_as_dead(ScriptedSource& source, const std::string& payload) {
   const NewEvent event = new_event("kept", {"waybill.message", "kept"}, "waybill.unreadable", payload);
   const std::string reason = "no event";
-  dynamic_cast<IConsumingStore&>(source.store()).append_dead({&event, 1}, {&reason, 1});
+  source.store().services().append_dead({&event, 1}, {&reason, 1});
 }
 
 /// Leaves one dead message that the source's options now accept.

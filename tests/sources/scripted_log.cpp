@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "support/forwarding_services.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -100,10 +101,10 @@ class ScriptedLog::Log final : public IChangeLog {
 };
 
 /// It does not say that its store lasts.
-class ScriptedLog::WatchedConnection : public ForwardingRepository {
+class ScriptedLog::WatchedConnection : public ForwardingServices {
  public:
   WatchedConnection(std::unique_ptr<IEventRepository> inner, ScriptedLog& script)
-      : ForwardingRepository(std::move(inner)), script_(script) {}
+      : ForwardingServices(std::move(inner)), script_(script) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override { return at("append").append(events); }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
@@ -121,7 +122,13 @@ class ScriptedLog::WatchedConnection : public ForwardingRepository {
     traits.has_existing_table = script_.has_existing_table;
     return traits;
   }
-  IConsumingStore* consuming() override { return nullptr; }
+  std::vector<Event> find_all(std::span<const std::string> numbers) override {
+    std::vector<Event> found;
+    for (const std::string& number : numbers)
+      if (std::optional<Event> event = find(number)) found.push_back(*std::move(event));
+    return found;
+  }
+  [[nodiscard]] bool is_durable() const noexcept override { return false; }
 
  protected:
   IEventRepository& at(const std::string& method) {
@@ -133,16 +140,13 @@ class ScriptedLog::WatchedConnection : public ForwardingRepository {
   ScriptedLog& script_;
 };
 
-class ScriptedLog::SqlConnection final : public WatchedConnection, public IOriginStore {
+class ScriptedLog::SqlConnection final : public WatchedConnection {
  public:
   using WatchedConnection::WatchedConnection;
 
-  IConsumingStore* consuming() override { return inner_->consuming(); }
+  [[nodiscard]] bool is_durable() const noexcept override { return inner_services_.is_durable(); }
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
-    return dynamic_cast<IOriginStore&>(at("find_all")).find_all(numbers);
-  }
-  void add_note(std::string_view name, std::string_view value) override {
-    dynamic_cast<IOriginStore&>(*inner_).add_note(name, value);
+    return at("find_all").services().find_all(numbers);
   }
 };
 

@@ -5,8 +5,9 @@
 #include <stdexcept>
 #include <utility>
 
+#include "support/forwarding_services.hpp"
 #include "waybill/backends/open.hpp"
-#include "waybill/consuming_store.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/transports/broker.hpp"
 
@@ -94,10 +95,10 @@ const brokers::Broker& scripted_broker() {
 
 /// SourceContext::wrap_store does not see the notes, the inbox and the dead events, so the connection itself is
 /// wrapped.
-class WatchedStore final : public ForwardingRepository, public IConsumingStore {
+class WatchedStore final : public ForwardingServices {
  public:
   WatchedStore(std::unique_ptr<IEventRepository> inner, StoreWatch& watch)
-      : ForwardingRepository(std::move(inner)), consuming_(dynamic_cast<IConsumingStore&>(*inner_)), watch_(watch) {}
+      : ForwardingServices(std::move(inner)), watch_(watch) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override {
     called("append", events);
@@ -111,26 +112,26 @@ class WatchedStore final : public ForwardingRepository, public IConsumingStore {
     called("set_note");
     inner_->set_note(name, value);
   }
-  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
-    called("cancel");
-    return inner_->cancel(filter, reason, limit);
+  std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override {
+    if (change.kind == EventChange::Kind::cancel) called("cancel");
+    return inner_->change(filter, change, limit);
   }
   void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
     called("append_dead", events);
-    consuming_.append_dead(events, reasons);
+    inner_services_.append_dead(events, reasons);
   }
   bool is_consumed(std::string_view consumer, std::string_view event_no) override {
     called("is_consumed");
-    return consuming_.is_consumed(consumer, event_no);
+    return inner_services_.is_consumed(consumer, event_no);
   }
   void mark_consumed(std::string_view consumer, std::span<const std::string> numbers) override {
     called("mark_consumed");
-    consuming_.mark_consumed(consumer, numbers);
+    inner_services_.mark_consumed(consumer, numbers);
   }
   std::size_t room(std::size_t payload_bytes) override {
     called("room");
     watch_.room_asked_for.push_back(payload_bytes);
-    return consuming_.room(payload_bytes);
+    return inner_services_.room(payload_bytes);
   }
 
  private:
@@ -139,7 +140,6 @@ class WatchedStore final : public ForwardingRepository, public IConsumingStore {
     watch_.before(method, events);
   }
 
-  IConsumingStore& consuming_;
   StoreWatch& watch_;
 };
 

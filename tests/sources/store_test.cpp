@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sources/scripted_source.hpp"
+#include "support/forwarding_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {
@@ -249,9 +250,9 @@ TEST_CASE("a source refuses to open on a store that can't keep dead messages") {
   const VirtualTime time;
   ScriptedSource source;
   // The memory store may be left out of a build, so a wrapper stands for a store that can't keep dead messages.
-  struct Fleeting : ForwardingRepository {
-    using ForwardingRepository::ForwardingRepository;
-    IConsumingStore* consuming() override { return nullptr; }
+  struct Fleeting : ForwardingServices {
+    using ForwardingServices::ForwardingServices;
+    [[nodiscard]] bool is_durable() const noexcept override { return false; }
   };
   source.context.store =
       Store{[watched = source.context.store] { return std::make_unique<Fleeting>(watched.connect()); }};

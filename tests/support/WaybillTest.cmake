@@ -31,6 +31,21 @@ target_link_libraries(waybill_virtual_time PUBLIC ${CMAKE_DL_LIBS})
 add_library(waybill_invariants OBJECT ${CMAKE_CURRENT_LIST_DIR}/invariants.cpp)
 waybill_target(waybill_invariants)
 
+# manual_store.hpp: the manual's program with the example store, without its main().
+set(page "${PROJECT_SOURCE_DIR}/docs/reference/extending.md")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${page}")
+file(READ "${page}" text)
+if(NOT text MATCHES "```cpp\n([^`]*class VectorStore[^`]*)\nint main")
+  message(FATAL_ERROR "${page} has no program with the class VectorStore")
+endif()
+set(example "${CMAKE_MATCH_1}")
+file(CONFIGURE OUTPUT manual_store.cpp CONTENT "@example@" @ONLY)
+add_library(waybill_manual_store STATIC "${CMAKE_CURRENT_BINARY_DIR}/manual_store.cpp")
+waybill_target(waybill_manual_store)
+waybill_lightly_optimised(waybill_manual_store)
+target_link_libraries(waybill_manual_store PUBLIC waybill::backends)
+target_include_directories(waybill_manual_store PRIVATE "${PROJECT_SOURCE_DIR}/transports/include")  # for waybill.hpp
+
 # For a program that is built with -O0. As an option, since options stand before the program's own objects.
 function(waybill_link_hot_templates target)
   target_link_options(${target} PRIVATE $<TARGET_OBJECTS:waybill_hot_templates>)

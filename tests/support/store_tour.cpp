@@ -2,10 +2,9 @@
 
 #include "support/store_calls.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/consuming_store.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/store_care.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::test {
@@ -25,11 +24,9 @@ void append_one(IEventRepository& store, const NewEvent& event) { (void)store.ap
 void keep_notes(IEventRepository& store) {
   store.set_note("routes", "all");
   (void)store.note("routes");
-  if (auto* consuming = dynamic_cast<IConsumingStore*>(&store)) (void)consuming->is_consumed("tour", "none");
-  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) {
-    shared->add_note("routes", "none");
-    (void)shared->find_all(std::vector<std::string>{"F1"});
-  }
+  (void)store.services().is_consumed("tour", "none");
+  (void)store.replace_note("routes", "all", "none");
+  (void)store.services().find_all(std::vector<std::string>{"F1"});
 }
 
 void ask_as_views_do(IEventRepository& store, EventFilter of_aggregate) {
@@ -43,7 +40,7 @@ void ask_as_views_do(IEventRepository& store, EventFilter of_aggregate) {
 }  // namespace
 
 void write_once_in_every_way(IEventRepository& store) {
-  IWriteOnceTable& table = *store.write_once_table();
+  IWriteOnceTable& table = *store.services().write_once_table();
   const auto deliver = [&](const std::string& number) {
     append_one(store, make_event(number));
     const std::vector<std::int64_t> ids = table.list_new({.limit = 1}).ids;
@@ -233,9 +230,9 @@ void finish_under_a_wrong_clock(IEventRepository& store, ManualClock& clock) {
     for (const Event& event : store.claim(claim_request()).events) (void)succeed(store, event);
   }
   clock.advance(49h);
-  (void)store.care()->count_due(Removal::purge, clock.now(), 1);
+  (void)store.services().count_due(Removal::purge, clock.now(), 1);
   (void)store.purge(clock.now(), 10);
-  store.care()->work_in_background();
+  store.services().work_in_background();
   (void)store.purge(clock.now(), 10);
 }
 

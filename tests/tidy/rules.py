@@ -60,10 +60,10 @@ MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
 # The folders of core/src, from the bottom. One may include those of its own layer and of those below.
-LAYERS = (("codec", "driver_urls"), ("relay", "process"), ("subscriptions", "write_once"),
+LAYERS = (("codec", "driver_urls"), ("store",), ("relay", "process"), ("subscriptions", "write_once"),
           ("control", "admin"), ("rules", "reconcile"), ("runner",), ("service",))
-# Users implement and wrap this interface. A new ability of stores goes into an interface of its own, as IStoreCare.
-REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 42
+# Users implement and wrap this interface. A new ability of stores goes into StoreServices.
+REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 22
 
 # C++20's headers and those of C in C++: all that a public header may name in angle brackets.
 STANDARD = set("""
@@ -83,7 +83,7 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp",
-             "detail/threads.hpp")
+             "detail/threads.hpp", "store/default_services.cpp")
 SUPPLIER_FOLDERS = ("core/src/runner/", "core/src/service/", "core/src/control/", "core/src/process/",
                     "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(

@@ -1,4 +1,4 @@
-waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohmann_json::nlohmann_json
+waybill_test(transports QUICK LIBS waybill_manual_store waybill::backends waybill::transports nlohmann_json::nlohmann_json
   waybill_virtual_time SOURCES
   broker_answers_test.cpp
   broker_messages_test.cpp
@@ -11,6 +11,7 @@ waybill_test(transports QUICK LIBS waybill::backends waybill::transports nlohman
   handler_waits_test.cpp
   line_transport_test.cpp
   message_mapping_test.cpp
+  own_store_test.cpp
   registry_test.cpp
   relay_service_test.cpp
   stop_test.cpp

@@ -55,7 +55,7 @@ TEST_CASE("a decorated store keeps the origin that another process gives it mean
     using ForwardingRepository::ForwardingRepository;
     std::optional<std::string> note(std::string_view name) override {
       std::optional<std::string> before = ForwardingRepository::note(name);
-      if (++reads == 2) set_note(name, "other");  // The second read is the last one before the write.
+      if (++reads == 1) set_note(name, "other");  // The write follows this read.
       return before;
     }
     int reads{0};

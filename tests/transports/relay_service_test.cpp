@@ -64,12 +64,6 @@ Source one_event_source(bool fails = false) {
   return [fails](const SourceContext& context) { return std::make_unique<OneEventSource>(context, fails); };
 }
 
-class StoreWithoutNotes final : public ForwardingRepository {
- public:
-  using ForwardingRepository::ForwardingRepository;
-  std::optional<std::string> note(std::string_view) override { throw std::logic_error("not implemented"); }
-};
-
 }  // namespace
 
 #ifdef WAYBILL_WITH_SUBSCRIPTIONS
@@ -213,13 +207,6 @@ TEST_CASE("a handler relay obeys pause and resume, and by default does no mainte
   CHECK(relay.drain().total.delivered == 0);
   command_all_routes(store, DestinationCommand::Kind::resume);
   CHECK(relay.drain().total.delivered == 1);
-}
-
-TEST_CASE("a handler relay delivers from a custom store that keeps no metadata") {
-  const Store inner = init_store("memory:");
-  append_paid(inner, "a");
-  const Store store([inner] { return std::make_unique<StoreWithoutNotes>(inner.connect()); });
-  CHECK(HandlerRelay(store, {.log = {}}).on("*", [](const Event&) {}).drain().total.delivered == 1);
 }
 
 TEST_CASE("delivery policy settings survive a round trip through a subscription, and can be cleared") {

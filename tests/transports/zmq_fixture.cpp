@@ -1,5 +1,6 @@
 #include "transports/zmq_fixture.hpp"
 
+#include "support/manual_store.hpp"
 #include "support/patience.hpp"
 #include "support/store_calls.hpp"
 
@@ -14,11 +15,12 @@ std::vector<std::string> numbered(const std::string& prefix, int first, int last
 }
 
 void PublisherBed::make_store() {
-  MemoryOptions memory;
-  memory.clock = clock;
-  database_ = make_memory_database(memory);
-  store_ = make_memory_repository(database_);
-  options.open_store = [database = database_] { return make_memory_repository(database); };
+  const auto in_memory = [database = make_memory_database({.clock = clock})] {
+    return make_memory_repository(database);
+  };
+  const Store made = is_own_store_ ? vector_store(clock) : Store(in_memory);
+  store_ = made.connect();
+  options.open_store = [made] { return made.connect(); };
 }
 
 namespace {
@@ -35,7 +37,7 @@ NewEvent new_event(const std::string& number, std::string payload) {
 
 }  // namespace
 
-PublisherBed::PublisherBed() {
+PublisherBed::PublisherBed(bool is_own_store) : is_own_store_(is_own_store) {
   make_store();
   options.endpoint = "ipc://" + path("pub");
   options.replay = "ipc://" + path("replay");

@@ -49,7 +49,8 @@ class LogLines {
 /// A publisher of its own store. Not thread-safe; the publisher's threads are its own.
 class PublisherBed {
  public:
-  PublisherBed();
+  /// With `is_own_store`, the events are in the example store of the manual.
+  explicit PublisherBed(bool is_own_store = false);
 
   /// Events PREFIX`first`..PREFIX`last` on `topic`, each of its own aggregate.
   void append(const std::string& prefix, int first, int last, const std::string& topic = "order.paid");
@@ -82,7 +83,7 @@ class PublisherBed {
 
  private:
   TempDir dir_{"waybill-zmq"};
-  std::shared_ptr<MemoryDatabase> database_;
+  const bool is_own_store_;
   std::unique_ptr<IEventRepository> store_;
   std::unique_ptr<ITransport> transport_;
 

@@ -44,7 +44,7 @@ TEST_CASE("a subscriber gets what is published, with the attributes of a CloudEv
 }
 
 TEST_CASE("who comes late begins now, or with the oldest event") {
-  PublisherBed bed;
+  PublisherBed bed(GENERATE(false, true));
   bed.publish("E", 1, 1200);
   Reader all(bed.url(), from_start());
   Reader fresh(bed.url());
@@ -76,7 +76,7 @@ TEST_CASE("a subscriber of prefixes gets their topics only, from the store as we
 }
 
 TEST_CASE("a restarted subscriber goes on at its bookmark, without a gap and without duplicates") {
-  PublisherBed bed;
+  PublisherBed bed(GENERATE(false, true));
   SubscriberOptions wanted = read_and_leave(bed, "E", 30);
   bed.publish("E", 31, 400);
   const Bookmark kept = *wanted.bookmark;
@@ -110,7 +110,7 @@ TEST_CASE("a subscriber has a bookmark from its first contact, before any event"
 }
 
 TEST_CASE("a restarted publisher is a new epoch: what it published before is not missed and does not come again") {
-  PublisherBed bed;
+  PublisherBed bed(GENERATE(false, true));
   Reader reader(bed.url(), from_start());
   bed.publish("E", 1, 100);
   REQUIRE(reader.get(100));
@@ -128,7 +128,7 @@ TEST_CASE("a restarted publisher is a new epoch: what it published before is not
 }
 
 TEST_CASE("events whose publisher died before it could settle come once, and in their new place") {
-  PublisherBed bed;
+  PublisherBed bed(GENERATE(false, true));
   Reader reader(bed.url(), from_start());
   bed.publish("E", 1, 10);
   REQUIRE(reader.get(10));
@@ -146,7 +146,7 @@ TEST_CASE("events whose publisher died before it could settle come once, and in 
 }
 
 TEST_CASE("who comes between publishing and settling waits for what it missed, and misses nothing") {
-  PublisherBed bed;
+  PublisherBed bed(GENERATE(false, true));
   bed.publish("E", 1, 5);
   const std::vector<Event> held = bed.publish_only("F", 1, 10);
   Reader late(bed.url(), from_start());

@@ -1,5 +1,5 @@
 #pragma once
-// Implements IConsumingStore for all SQL stores. A consumer of a broker uses it to store an unusable message as a dead
+// The services of all SQL stores for sources. A consumer of a broker uses them to store an unusable message as a dead
 // event, and to record in the inbox which messages it has handled.
 
 #include <span>

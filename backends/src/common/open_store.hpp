@@ -7,7 +7,7 @@
 namespace waybill::backends {
 
 /// Maintenance runs in the foreground while a user waits for it, and in the background after
-/// IStoreMaintenance::work_in_background().
+/// StoreServices::work_in_background().
 enum class Priority { foreground, background };
 
 /// Increments `depth` for its lifetime, so that a store can tell nested work from outermost work. Only outermost work
@@ -57,10 +57,9 @@ class OpenStore {
     return result_of(work, [&](const Task& task) { run_write(doing, task); });
   }
 
-  /// These work on the notes of table() as those of IEventQueries do, and open their own transactions.
+  /// These work on the notes of table() as those of IEventRepository do, and open their own transactions.
   [[nodiscard]] std::optional<std::string> note(std::string_view name);
   void set_note(std::string_view name, std::string_view value) { change_note("set_note", name, value); }
-  void add_note(std::string_view name, std::string_view value) { change_note("add_note", name, value); }
   [[nodiscard]] bool replace_note(std::string_view name, std::string_view expected, std::string_view value);
   /// Deletes the note if it still has the value. Only SQLite supports it.
   void erase_note_if_unchanged(std::string_view name, std::string_view value) {

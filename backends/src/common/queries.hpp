@@ -9,7 +9,7 @@ namespace waybill::backends {
 [[nodiscard]] std::vector<Event> find_by_event_numbers(Table& table, std::span<const std::string> numbers);
 [[nodiscard]] std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id);
 [[nodiscard]] std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit);
-/// Implements IEventQueries::sample_backlog() for a table that has the usual indexes.
+/// Implements IEventRepository::sample_backlog() for a table that has the usual indexes.
 [[nodiscard]] std::vector<Event> sample_backlog_by_indexes(Statements& view, std::size_t limit);
 /// Implements sample_backlog() for a table without those indexes. `front` holds the first `limit` events by id, which
 /// may all be scheduled for later. The result adds the waiting events after them, and last the rows that have no id

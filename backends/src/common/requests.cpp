@@ -6,25 +6,6 @@
 
 namespace waybill::backends {
 
-void require_sensible(const ClaimRequest& request) {
-  const auto length = utf8_length(request.owner);
-  if (!length || *length == 0 || *length > 128)
-    throw StorageError(ErrorCode::invalid, "claim: the owner's name must have 1 to 128 characters");
-  if (request.limit == 0) throw StorageError(ErrorCode::invalid, "claim: the limit must be at least 1");
-  if (request.lease <= Duration::zero()) throw StorageError(ErrorCode::invalid, "claim: the lease must be above 0");
-}
-
-void require_sensible(std::span<const Settlement> settlements) {
-  for (const Settlement& settlement : settlements)
-    if (!transition(settlement.command).fenced)
-      throw StorageError(ErrorCode::invalid,
-                         "settle: '" + std::string(to_string(settlement.command)) + "' is not a way to end a claim");
-}
-
-void require_sensible(const PublishedRequest& request) {
-  if (request.limit == 0) throw StorageError(ErrorCode::invalid, "replay: the limit must be at least 1");
-}
-
 void require_inbox_key(std::string_view consumer, std::string_view event_no) {
   constexpr std::size_t kWidth = 64;  // of both columns
   for (const auto& [name, text] : {std::pair{"consumer", consumer}, std::pair{"event_no", event_no}})
@@ -44,37 +25,14 @@ std::span<const NewEvent> prepared(std::span<const NewEvent> events, const Limit
   return events;
 }
 
-void refuse_taken_id(const NewEvent& event) {
-  throw StorageError(ErrorCode::invalid, event.event_no + ": another event has the id " +
-                                             std::to_string(event.id.value_or(0)) +
-                                             ", or a unique key refuses the row");
-}
-
 void refuse_without_transaction(const char* doing, const char* begin) {
   throw StorageError(ErrorCode::invalid, std::string(doing) +
                                              ": no transaction is open on this connection; begin one (" + begin +
                                              "), write your data and this in it, and commit both");
 }
 
-AppendResult repetition_of(const Event& stored, const NewEvent& event) {
-  std::string difference = content_difference(stored, event);
-  const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
-  return {status, stored.id, std::move(difference)};
-}
-
 bool is_about_all(const StatsRequest& request) {
   return !request.event_type && !request.topic && !request.created_from && !request.created_until;
-}
-
-void note_held(const PublishedRequest& request, std::string_view publish_channel,
-               const std::optional<std::string>& topic, const Position& position, PublishedPage& page) {
-  if (!accepts(request.routes, publish_channel, topic)) return;
-  if (!page.in_progress || position < *page.in_progress) page.in_progress = position;
-}
-
-void add_published(const PublishedRequest& request, Event event, PublishedPage& page) {
-  page.seen = position_of(event);
-  if (is_wanted(request, event)) page.events.push_back(std::move(event));
 }
 
 StatusSet possible_statuses(const EventFilter& filter) {

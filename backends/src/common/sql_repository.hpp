@@ -13,20 +13,16 @@
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_tables.hpp"
-#include "common/times/clock_watch.hpp"
 #include "common/times/stored_ages.hpp"
 #include "common/times/time_zone.hpp"
 #include "common/times/zone_watch.hpp"
 #include "common/upkeep/block_rollup.hpp"
 #include "common/upkeep/removable_row_finder.hpp"
 #include "reconcile/event_walk.hpp"
-#include "waybill/consuming_store.hpp"
-#include "waybill/detail/connection_pool.hpp"
-#include "waybill/detail/deferred_index.hpp"
+#include "waybill/detail/clock_watch.hpp"
 #include "waybill/detail/notes.hpp"
-#include "waybill/detail/overdue_rows.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/limits.hpp"
-#include "waybill/origin.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/rules.hpp"
 #include "waybill/write_once.hpp"
@@ -44,21 +40,13 @@ namespace waybill::backends {
 /// work visits none twice. times_of() gets the mode in which the store was opened. In the foreground, roll_up() is told
 /// whether it `audits`: whether it searches all events for those that the cursor has missed.
 template <class Store>
-class SqlRepository final : public IEventRepository,
-#ifndef WAYBILL_WITHOUT_RECONCILE
-                            public detail::IEventWalk,
-#endif
-                            public IOriginStore,
-                            public IConsumingStore,
-                            public detail::IServerConnection,
-                            public detail::IOverdueRows,
-                            public IStoreMaintenance {
+class SqlRepository final : public IEventRepository, public detail::StoreServices {
   /// Is true for MySQL and PostgreSQL, whose stores alone have has_news().
   static constexpr bool kIsOnServer = requires(Store & store) { store.has_news(); };
 
  public:
   explicit SqlRepository(const typename Store::Options& options)
-      : store_(options), times_(times_of(store_, options.mode)) {}
+      : StoreServices(static_cast<IEventRepository&>(*this)), store_(options), times_(times_of(store_, options.mode)) {}
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override { return append_batch({events}); }
   std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override {
@@ -109,6 +97,7 @@ class SqlRepository final : public IEventRepository,
     });
   }
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
+    if (store_.options().table) return StoreServices::find_all(numbers);  // Its numbers are in the user's own columns.
     return store_.read("find",
                        [&] { return with_corrected_time_units(find_by_event_numbers(store_.table(), numbers)); });
   }
@@ -149,7 +138,7 @@ class SqlRepository final : public IEventRepository,
     };
     std::optional<std::vector<Event>> events = store_.read("backlog", sample);
     if (events) return *std::move(events);
-    const std::vector<Event> front = IEventRepository::sample_backlog(limit);
+    const std::vector<Event> front = query(unfinished_events(), {limit, false, std::nullopt, false});
     const Timestamp time = this->now();
     return store_.read("backlog", [&] {
       return with_corrected_time_units(extend_backlog_sample(store_.table(), front, limit, time));
@@ -196,36 +185,32 @@ class SqlRepository final : public IEventRepository,
     traits.may_have_local_times = may_have_local_times_;
     return traits;
   }
-  void add_note(std::string_view name, std::string_view value) override { store_.add_note(name, value); }
 
-  std::size_t requeue(const EventFilter& filter, std::size_t limit) override {
-    return apply_operator_command(narrowed(filter, transition(Command::requeue).from), Change::requeue, {}, limit);
-  }
-  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
-    write_recorded(*this);  // An event that is delivered must not be cancelled.
-    age_corrector_.before_cancel();
-    return apply_operator_command(narrowed(filter, transition(Command::cancel).from), Change::cancel, {reason}, limit);
-  }
-  std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
-    const std::optional<EventFilter> allowed = narrowed(filter, kReschedulable);
+  std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override {
+    using Kind = EventChange::Kind;
+    if (change.kind == Kind::correct_times)
+      throw StorageError(ErrorCode::invalid, "an SQL store corrects the times of its events by itself");
+    const std::optional<EventFilter> allowed = narrowed(filter, statuses_before(change.kind));
     if (allowed && store_.options().table && std::any_of(allowed->statuses.begin(), allowed->statuses.end(), is_final))
       throw StorageError(ErrorCode::invalid,
                          "a finished event of an existing table can't be sent again from here; set its row's status "
                          "back to pending, or insert it anew");
-    write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
-    return apply_operator_command(allowed, Change::reschedule, {}, limit);
-  }
-  std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit) override {
-    write_recorded(*this);  // An event that is delivered must not wait again.
-    return apply_operator_command(narrowed(filter, {Status::pending}), Change::set_due_time, {.due = due}, limit);
+    // An event that a write-once relay has delivered must not be cancelled, wait again, or be finished twice.
+    if (change.kind != Kind::requeue) write_recorded(*this);
+    if (change.kind == Kind::cancel) age_corrector_.before_cancel();
+    const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, change, limit) : 0;
+    if (changed != 0) store_.reset_claim_cursors();  // A changed event may lie before them.
+    return changed;
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
-    return remove(Removal::archive, before, limit, [&](const RemovalScope& scope, std::size_t most) {
+    return remove_old(Removal::archive, before, limit, [&](const RemovalScope& scope, std::size_t most) {
       return archive_events(store_, scope.keys.value(), before, most, maintenance_priority_);
     });
   }
-  std::size_t purge(Timestamp before, std::size_t limit) override {
-    return remove(Removal::purge, before, limit, [&](const RemovalScope& scope, std::size_t most) {
+  std::size_t remove(const PurgeRequest& request) override {
+    if (request.ids) throw StorageError(ErrorCode::invalid, "an SQL store purges by age, and takes no list of ids");
+    const Timestamp before = request.before;
+    return remove_old(Removal::purge, before, request.limit, [&](const RemovalScope& scope, std::size_t most) {
       const std::size_t purged = purge_events(store_, scope, before, most, maintenance_priority_);
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
       if (scope.rest && purged < most) purge_history(*this, before);
@@ -251,7 +236,7 @@ class SqlRepository final : public IEventRepository,
     return result;
   }
 
-  IStoreMaintenance* care() override { return this; }
+  detail::StoreServices& services() override { return *this; }
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   ISubscriptionTables* subscription_tables() override { return &subscription_tables_; }
 #endif
@@ -263,9 +248,8 @@ class SqlRepository final : public IEventRepository,
   }
   void work_in_background() override { maintenance_priority_ = Priority::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
-  bool read_counters(Stats& stats) override {
+  void read_counters(Stats& stats) override {
     store_.read("stats", [&] { add_counters(store_.table(), stats); });
-    return true;
   }
   void tend_file() override {
     if constexpr (requires { tend_shared_file(store_); }) tend_shared_file(store_);
@@ -276,7 +260,7 @@ class SqlRepository final : public IEventRepository,
     else
       return nullptr;
   }
-  bool can_doze() const noexcept override { return kIsOnServer; }
+  bool is_on_server() const noexcept override { return kIsOnServer; }
   void doze([[maybe_unused]] Duration timeout) override {
     if constexpr (kIsOnServer) store_.doze(timeout);
   }
@@ -313,6 +297,7 @@ class SqlRepository final : public IEventRepository,
     return findings;
   }
 
+  bool is_durable() const noexcept override { return true; }
   void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
     Limits limits = store_.options().limits;
     limits.max_payload_bytes = SIZE_MAX;  // Its size may be why the event is dead.
@@ -330,11 +315,11 @@ class SqlRepository final : public IEventRepository,
     if constexpr (requires { room_for_events(store_, payload_bytes); })
       return room_for_events(store_, payload_bytes);
     else
-      return IConsumingStore::room(payload_bytes);
+      return StoreServices::room(payload_bytes);
   }
 
 #ifndef WAYBILL_WITHOUT_RECONCILE
-  void walk(const EventFilter& filter, const Visitor& visit) override {
+  void walk(const EventFilter& filter, const EventsVisitor& visit) override {
     walk_events(store_, filter, [&](std::span<Event> events) {
       times_->correct_time_units(events);
       visit(events);
@@ -360,22 +345,13 @@ class SqlRepository final : public IEventRepository,
   /// Archives or purges through `some`, which removes the old events within a scope. A user's command searches the
   /// whole table. Background maintenance searches only the ranges of keys in which RemovableRowFinder expects old
   /// events.
-  std::size_t remove(Removal removal, Timestamp before, std::size_t limit,
-                     const RemovableRowFinder::RemoveBatch& some) {
+  std::size_t remove_old(Removal removal, Timestamp before, std::size_t limit,
+                         const RemovableRowFinder::RemoveBatch& some) {
     if (limit == 0) return 0;
     age_corrector_.start_ages();
     return maintenance_priority_ == Priority::background
                ? removable_rows_.remove_next_batch(removal, before, limit, some)
                : some({}, limit);
-  }
-
-  /// Applies an operator's command. `allowed` is the filter narrowed to the statuses that the command may change, or
-  /// nullopt if none is left. The claims' cursors are reset, since a changed event may lie before them.
-  std::size_t apply_operator_command(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
-                                     std::size_t limit) {
-    const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, input, limit) : 0;
-    if (changed != 0) store_.reset_claim_cursors();
-    return changed;
   }
 
   /// Supplies the parts of the subscription tables that depend on the database.
@@ -400,11 +376,11 @@ class SqlRepository final : public IEventRepository,
   };
 
   /// Supplies the parts of write-once delivery that depend on the database.
-  class StoreWriteOnceTable final : public SqlWriteOnceTable, public detail::IDeferredIndex {
+  class StoreWriteOnceTable final : public SqlWriteOnceTable {
    public:
     StoreWriteOnceTable(Store& store, EventAgeCorrector& ages, RefusedRowHandler& refused)
         : SqlWriteOnceTable(store), store_(store), age_corrector_(ages), refused_rows_(refused) {}
-    bool is_deferred() override {
+    bool is_index_deferred() override {
       if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
       return false;
     }

@@ -6,6 +6,7 @@
 
 #include "common/schema/schema.hpp"
 #include "common/statements.hpp"
+#include "waybill/detail/ages.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::backends {
@@ -15,7 +16,6 @@ namespace waybill::backends {
 enum class View { all, unfinished, listed, listed_unfinished, by_event_no, archived, by_row_key };
 
 struct KeyBounds;
-struct WrongTimes;
 
 /// The events of one append. It outlives a transaction that is repeated, and a connection that is reopened.
 struct Batch {
@@ -76,7 +76,7 @@ class Table {
   /// Returns the findings for `doctor` that are specific to this kind of table.
   [[nodiscard]] virtual std::vector<Finding> findings() = 0;
 
-  /// Returns the table's part of IStoreMaintenance::writer_findings().
+  /// Returns the table's part of StoreServices::writer_findings().
   [[nodiscard]] virtual std::vector<Finding> writer_findings() { return {}; }
   /// Sets the figures that only this kind of store keeps.
   virtual void add_own_counters(Stats& /*stats*/) {}

@@ -10,13 +10,9 @@ namespace waybill::in_memory {
 using Rows = std::vector<std::unique_ptr<MemoryTable::Row>>;
 
 [[nodiscard]] inline std::unique_ptr<MemoryTable::Row> make_row(const NewEvent& from, std::int64_t id, Timestamp now) {
-  DeliveryState state;
-  state.max_retry_count = from.max_retry_count;
-  state.next_retry_time = from.next_retry_time;
   // With make_unique() the row would be made first and then moved, which costs as much again.
   // NOLINTNEXTLINE(modernize-make-unique)
-  return std::unique_ptr<MemoryTable::Row>(
-      new MemoryTable::Row{{from, state, id, false, false, from.create_time.value_or(now), now}});
+  return std::unique_ptr<MemoryTable::Row>(new MemoryTable::Row{new_row(from, id, now)});
 }
 
 /// Moves all rows into the table. If it would then have more than `max_events` unfinished events (0 is no limit),
@@ -66,15 +62,14 @@ inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_
   // other. If the append fails, the handler below takes those entries out again.
   try {
     for (const NewEvent& event : events) {
-      const std::int64_t id = event.id.value_or(std::min(highest, std::int64_t{INT64_MAX - 1}) + 1);
+      const std::int64_t id = id_for(event, highest);
       const Event& added = rows.emplace_back(make_row(event, id, now))->event;
       if (const auto [stored, is_new] = db.by_number.emplace(added.event_no, &added); !is_new) {
         rows.pop_back();
-        results.push_back(backends::repetition_of(*stored->second, event));
+        results.push_back(repetition_of(*stored->second, event));
         continue;
       }
-      if (!new_ids.insert(id) || db.table.ids().contains(id) || db.archive.ids().contains(id))
-        backends::refuse_taken_id(event);
+      if (!new_ids.insert(id) || db.table.ids().contains(id) || db.archive.ids().contains(id)) refuse_taken_id(event);
       highest = std::max(highest, id);
       results.push_back({AppendStatus::inserted, id, {}});
     }

@@ -19,18 +19,7 @@ namespace waybill::in_memory {
   return backlog;
 }
 
-[[nodiscard]] inline std::vector<ChannelBacklog> backlog_by_channel(const MemoryTable& table) {
-  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> counts;
-  for (const std::int64_t id : table.ids())
-    if (const Event& event = table.at(id); !is_final(event.publish_status) && !is_dead(event))
-      ++counts[{event.publish_channel, event.topic}];
-  std::vector<ChannelBacklog> lines;
-  lines.reserve(counts.size());
-  for (const auto& [destination, count] : counts) lines.push_back({destination.first, destination.second, count});
-  return lines;
-}
-
-/// Implements IEventQueries::sample_backlog().
+/// Implements IEventRepository::sample_backlog().
 [[nodiscard]] inline std::vector<Event> sample_of(const MemoryTable& table, std::size_t limit) {
   IdSet ids;
   for (auto id = table.fresh().begin(); id != table.fresh().end() && ids.size() < limit; ++id) ids.insert(*id);

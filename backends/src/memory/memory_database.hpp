@@ -8,16 +8,15 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
 
-#include "common/times/ages.hpp"
 #include "memory/memory_table.hpp"
 #include "memory_stats.hpp"
 #include "memory_subscription_rows.hpp"
 #include "waybill/backends/memory.hpp"
+#include "waybill/detail/ages.hpp"
 #include "waybill/detail/write_once_table.hpp"
 
 namespace waybill {
@@ -61,15 +60,11 @@ class MemoryDatabase {
   }
 
   /// WrongTimesLog::Redate. Takes the mutex.
-  void redate(const backends::WrongTimes& wrong, Timestamp time) {
+  void redate(const WrongTimes& wrong, Timestamp time) {
     const std::lock_guard lock(mutex);
-    const auto is_meant = [&](const Event& event) {
-      return is_final(event.publish_status) && event.update_time >= wrong.from && event.update_time < wrong.until;
-    };
     for (const std::int64_t id : table.ids())
-      if (is_meant(table.at(id))) table.set_update_time(id, time);
-    for (const std::int64_t id : archive.ids())
-      if (Event& event = archive.at(id).event; is_meant(event)) event.update_time = time;
+      if (is_final(table.at(id).publish_status)) wrong.redate(table.finished_at(id), time);
+    for (const std::int64_t id : archive.ids()) wrong.redate(archive.at(id).event, time);
   }
 
   /// Of the newest events. Takes the mutex.
@@ -112,7 +107,6 @@ class MemoryDatabase {
   MemorySubscriptionRows subscriptions;
   std::map<std::string, std::string, std::less<>> notes;
   std::deque<std::pair<std::int64_t, Attempt>> attempts;  ///< by event id, the newest last
-  std::set<std::pair<std::string, std::string>> inbox;    ///< consumer, event number
 };
 
 }  // namespace waybill

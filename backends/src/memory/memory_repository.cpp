@@ -10,11 +10,11 @@
 #include "memory_counts.hpp"
 #include "memory_database.hpp"
 #include "memory_filter.hpp"
-#include "memory_selection.hpp"
 #include "memory_subscriptions.hpp"
 #include "memory_waits.hpp"
 #include "memory_write_once.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/claim_selection.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/text.hpp"
@@ -24,17 +24,15 @@
 namespace waybill {
 namespace {
 
-using in_memory::is_old;
-using in_memory::matches;
 using in_memory::old_ids;
 
 /// The condition variable can't add much more than this to its clock; the caller just looks again.
 constexpr Duration kLongestWait = std::chrono::hours{24};
 
-class MemoryRepository final : public IEventRepository {
+class MemoryRepository final : public IEventRepository, public detail::StoreServices {
  public:
   MemoryRepository(std::shared_ptr<MemoryDatabase> database, LogSink log)
-      : db_(std::move(database)), log_(std::move(log)) {
+      : StoreServices(static_cast<IEventRepository&>(*this)), db_(std::move(database)), log_(std::move(log)) {
     wrong_times_.learn(db_->latest_change());
   }
 
@@ -42,15 +40,11 @@ class MemoryRepository final : public IEventRepository {
   std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override { return add(events, false); }
   ClaimResult claim(const ClaimRequest& request) override;
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override;
-  ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override;
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
   std::vector<ExpiredLease> expired(std::size_t limit) override;
   Timestamp now() override { return db_->options.clock->now(); }
   [[nodiscard]] StoreTraits store_traits() const override {
-    return {.limits = db_->options.limits,
-            .is_in_memory = true,
-            .holds_retries = true,
-            .default_attempts = {NewEvent{}.max_retry_count}};
+    return {.limits = db_->options.limits, .is_in_memory = true};
   }
   bool wait_for_work(Duration timeout) override;
   void wake() noexcept override;
@@ -60,7 +54,6 @@ class MemoryRepository final : public IEventRepository {
   Stats stats(const StatsRequest& request) override;
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override;
   Backlog backlog() override;
-  std::vector<ChannelBacklog> backlog_by_channel() override;
   std::vector<Event> sample_backlog(std::size_t limit) override;
   std::vector<Attempt> attempts(std::int64_t event_id) override;
   std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override;
@@ -71,16 +64,17 @@ class MemoryRepository final : public IEventRepository {
   void set_note(std::string_view name, std::string_view value) override;
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override;
 
-  std::size_t requeue(const EventFilter& filter, std::size_t limit) override;
-  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override;
-  std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
-    return make_pending(backends::narrowed(filter, backends::kReschedulable), std::nullopt, limit);
-  }
-  std::size_t set_due_time(const EventFilter& filter, Timestamp due, std::size_t limit) override {
-    return make_pending(backends::narrowed(filter, {Status::pending}), due, limit);
-  }
+  std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override;
   std::size_t archive(Timestamp before, std::size_t limit) override;
-  std::size_t purge(Timestamp before, std::size_t limit) override;
+  std::size_t remove(const PurgeRequest& request) override;
+  std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override;
+  /// Retention is not judged, since the events end with the process anyway.
+  std::size_t sample_overdue(Removal /*removal*/, Timestamp /*before*/, std::size_t /*rows*/) override { return 0; }
+  bool has_undated() override { return !wrong_times_.ended_ranges(now()).empty(); }
+  void read_counters(Stats& stats) override;
+  void walk(const EventFilter& filter, const EventsVisitor& visit) override;
+  std::optional<Timestamp> oldest_archived() override;
+  detail::StoreServices& services() override { return *this; }
   RollupResult rollup(std::size_t limit) override;
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   ISubscriptionTables* subscription_tables() override { return subscription_tables_.get(); }
@@ -89,16 +83,14 @@ class MemoryRepository final : public IEventRepository {
 
  private:
   std::vector<AppendResult> add(std::span<const NewEvent> events, bool may_drop);
-  bool settle_one(const Settlement& settlement, CommandInput& input);
-  std::size_t make_pending(const std::optional<EventFilter>& allowed, std::optional<Timestamp> due, std::size_t limit);
-  std::size_t run_on(const EventFilter& filter, CommandInput command, std::size_t limit);
+  bool settle_one(const Settlement& settlement, Timestamp now);
+  void add_counters(Stats& stats) const;
   void write_note(std::string_view name, std::string_view value);
   void start_ages() { wrong_times_.start_ages(now(), std::bind_front(&MemoryDatabase::redate, db_.get())); }
   std::shared_ptr<MemoryDatabase> db_;
   LogSink log_;
-  backends::WrongTimesLog wrong_times_{*this};
-  backends::ClockWatch clock_watch_{db_->options.clock.get()};
-  std::uint64_t turn_{0};  ///< claims made
+  WrongTimesLog wrong_times_{*this};
+  ClockWatch clock_watch_{db_->options.clock.get()};
   std::uint64_t seen_{0};  ///< the database's `changes` as of the last claim
   bool woken_{false};      ///< guarded by the database's mutex
   std::unique_ptr<IWriteOnceTable> write_once_table_{write_once_table_of(*db_, seen_, wrong_times_)};
@@ -121,23 +113,19 @@ std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events
 }
 
 ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
-  backends::require_sensible(request);
+  require_sensible(request);
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
   MemoryTable& table = db_->table;
   const bool is_allowed = db_->allows(request);
   Selection selection(table, request, at);
-  if (is_allowed) selection.take_all(claim_shares(request.limit, request.retry_percent, turn_++));
+  if (is_allowed) selection.take_all(claim_shares(request.limit, request.retry_percent, next_claim_turn()));
 
   ClaimResult result;
-  CommandInput input;
-  input.command = Command::claim;
-  input.now = at;
-  input.owner = request.owner;
-  input.lease = request.lease;
   result.events.reserve(selection.taken().size());
   for (const std::int64_t id : selection.taken())
-    if (const Event* event = table.run(id, input)) result.events.push_back(*event);
+    if (const Event* event = table.update(id, [&](Event& row) { return claim_event(row, request, at); }))
+      result.events.push_back(*event);
   if (!result.events.empty()) db_->announce();
   if (!result.events.empty() && db_->position_time(at) != at)
     for (Event& event : result.events) table.set_claim_time(event.id, event.last_publish_time.emplace(db_->last_claim));
@@ -148,43 +136,27 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
 }
 
 std::vector<SettleStatus> MemoryRepository::settle(std::span<const Settlement> settlements) {
-  backends::require_sensible(settlements);
+  require_sensible(settlements);
   wrong_times_.note(now());
   const std::lock_guard lock(db_->mutex);
-  CommandInput input;  // One serves all, so that its texts keep their memory.
-  input.now = now();
+  const Timestamp at = now();
   std::vector<SettleStatus> statuses;
   for (const Settlement& settlement : settlements)
-    statuses.push_back(settle_one(settlement, input) ? SettleStatus::applied : SettleStatus::fenced);
+    statuses.push_back(settle_one(settlement, at) ? SettleStatus::applied : SettleStatus::fenced);
   if (std::count(statuses.begin(), statuses.end(), SettleStatus::applied) != 0) db_->announce();
   return statuses;
 }
 
-bool MemoryRepository::settle_one(const Settlement& settlement, CommandInput& input) {
-  const Timestamp now = input.now;
-  input.command = settlement.command;
-  input.owner = settlement.token.owner;
-  input.version = settlement.token.version;
-  input.next_retry_time = settlement.next_retry_time;
-  input.reason = settlement.reason;
-  input.charge = settlement.charge;
+bool MemoryRepository::settle_one(const Settlement& settlement, Timestamp now) {
   const std::int64_t id = settlement.token.id;
-  const Event* settled = db_->table.run(id, input);
+  const Event* settled = db_->table.update(id, [&](Event& event) { return apply(event, settlement, now); });
   if (settled == nullptr) return false;
-  const Event& event = *settled;
-  if (settlement.command != Command::succeed && db_->replayed && event.last_publish_time > now)
+  if (settlement.command != Command::succeed && db_->replayed && settled->last_publish_time > now)
     db_->table.set_claim_time(id, now);
   if (is_failure(settlement.command)) {
     db_->attempts.emplace_back(
         id, Attempt{now, settlement.command, settlement.route, settlement.took, clip_reason(settlement.reason)});
     if (db_->attempts.size() > db_->options.attempts) db_->attempts.pop_front();
-  }
-  if (settlement.cancel_if_dead && is_dead(event)) {
-    CommandInput cancel;
-    cancel.command = Command::cancel;
-    cancel.now = now;
-    cancel.reason = event.fail_reason.value_or("");
-    return db_->table.run(id, cancel) != nullptr;
   }
   return true;
 }
@@ -205,18 +177,15 @@ std::vector<AttemptOfEvent> MemoryRepository::recent_attempts(std::size_t limit)
   return found;
 }
 
-/// The request is looked at first: a wrong one settles nothing.
-ExchangeResult MemoryRepository::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
-  backends::require_sensible(request);
-  return IEventRepository::exchange(settlements, request);
-}
-
 std::vector<SettleStatus> MemoryRepository::extend(std::span<const Token> tokens, Duration lease) {
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
   std::vector<SettleStatus> statuses;
-  for (const Token& token : tokens)
-    statuses.push_back(db_->table.extend(token, at, lease) ? SettleStatus::applied : SettleStatus::fenced);
+  for (const Token& token : tokens) {
+    const Event* held =
+        db_->table.update(token.id, [&](Event& event) { return extend_lease(event, token, lease, at); });
+    statuses.push_back(held != nullptr ? SettleStatus::applied : SettleStatus::fenced);
+  }
   return statuses;
 }
 
@@ -227,7 +196,7 @@ std::vector<ExpiredLease> MemoryRepository::expired(std::size_t limit) {
 
 std::size_t MemoryRepository::waits_ahead() {
   MemoryWaits waits(*db_);
-  return backends::ClockWatch::count_ahead(waits, db_->replayed && is_ahead(db_->last_claim, now()));
+  return ClockWatch::count_ahead(waits, db_->replayed && is_ahead(db_->last_claim, now()));
 }
 
 bool MemoryRepository::wait_for_work(Duration timeout) {
@@ -259,13 +228,36 @@ std::vector<Event> MemoryRepository::query(const EventFilter& filter, const Page
 Stats MemoryRepository::stats(const StatsRequest& request) {
   std::unique_lock lock(db_->mutex);
   Stats stats = in_memory::stats_of(db_->table, request, now());
+  add_counters(stats);
+  lock.unlock();
+  return with_true_oldest(stats, request, *this);
+}
+
+void MemoryRepository::read_counters(Stats& stats) {
+  const std::lock_guard lock(db_->mutex);
+  add_counters(stats);
+}
+
+/// The caller holds the lock.
+void MemoryRepository::add_counters(Stats& stats) const {
   stats.archived = db_->archive.ids().size();
   stats.purged = db_->purged;
   stats.dropped = db_->dropped;
   for (const auto& [pattern, events] : db_->dropped_by_class) stats.dropped_by_class.push_back({pattern, events});
   stats.last_drop = db_->last_drop;
-  lock.unlock();
-  return backends::with_true_oldest(stats, request, *this);
+}
+
+void MemoryRepository::walk(const EventFilter& filter, const EventsVisitor& visit) {
+  StoreServices::walk(filter, visit);
+  const std::lock_guard lock(db_->mutex);
+  for (const std::int64_t id : db_->archive.ids())
+    if (Event event = db_->archive.at(id).event; matches(filter, event, now())) visit({&event, 1});
+}
+
+std::optional<Timestamp> MemoryRepository::oldest_archived() {
+  const std::lock_guard lock(db_->mutex);
+  const IdsByTime archived = in_memory::old_in_archive(*db_, {Timestamp::max()});
+  return archived.empty() ? std::nullopt : std::optional((*archived.begin()).first);
 }
 
 std::vector<DailyCount> MemoryRepository::daily_stats(const DailyStatsRequest& request) {
@@ -277,12 +269,7 @@ Backlog MemoryRepository::backlog() {
   std::unique_lock lock(db_->mutex);
   const Backlog backlog = in_memory::backlog_of(db_->table);
   lock.unlock();
-  return backends::with_true_oldest(backlog, *this);
-}
-
-std::vector<ChannelBacklog> MemoryRepository::backlog_by_channel() {
-  const std::lock_guard lock(db_->mutex);
-  return in_memory::backlog_by_channel(db_->table);
+  return with_true_oldest(backlog, *this);
 }
 
 std::vector<Event> MemoryRepository::sample_backlog(std::size_t limit) {
@@ -291,7 +278,7 @@ std::vector<Event> MemoryRepository::sample_backlog(std::size_t limit) {
 }
 
 PublishedPage MemoryRepository::published(const PublishedRequest& request) {
-  backends::require_sensible(request);
+  require_sensible(request);
   const std::lock_guard lock(db_->mutex);
   db_->replayed = true;
   std::map<Position, const Event*> succeeded;
@@ -301,7 +288,7 @@ PublishedPage MemoryRepository::published(const PublishedRequest& request) {
     const Position position = position_of(event);
     if (event.publish_status == Status::succeeded) succeeded.emplace(position, &event);
     if (event.publish_status == Status::in_progress && event.locked_by == request.owner)
-      backends::note_held(request, event.publish_channel, event.topic, position, page);
+      note_held(request, event.publish_channel, event.topic, position, page);
   }
   if (!succeeded.empty()) page.oldest = succeeded.begin()->first;
   ByteBudget budget(request.max_bytes);
@@ -310,7 +297,7 @@ PublishedPage MemoryRepository::published(const PublishedRequest& request) {
     page.more = looked == request.limit || budget.spent();
     if (page.more) break;
     budget.take(*next->second);
-    backends::add_published(request, *next->second, page);
+    add_published(request, *next->second, page);
   }
   page.complete = db_->last_gone <= request.after;
   return page;
@@ -356,56 +343,36 @@ bool MemoryRepository::replace_note(std::string_view name, std::string_view expe
   return true;
 }
 
-std::size_t MemoryRepository::requeue(const EventFilter& filter, std::size_t limit) {
-  CommandInput input;
-  input.command = Command::requeue;
-  return run_on(filter, input, limit);
-}
-
-std::size_t MemoryRepository::cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) {
-  CommandInput input;
-  input.command = Command::cancel;
-  input.reason = std::string(reason);
-  write_recorded(*this);  // An event that is delivered must not be cancelled.
-  wrong_times_.note(now());
-  return run_on(filter, input, limit);
-}
-
-std::size_t MemoryRepository::make_pending(const std::optional<EventFilter>& allowed, std::optional<Timestamp> due,
-                                           std::size_t limit) {
+std::size_t MemoryRepository::change(const EventFilter& filter, const EventChange& change, std::size_t limit) {
+  const bool is_requeue = change.kind == EventChange::Kind::requeue;
+  // An event that a write-once relay has delivered must not be cancelled, wait again, or be finished twice.
+  if (!is_requeue) write_recorded(*this);
+  if (change.kind == EventChange::Kind::cancel) wrong_times_.note(now());
+  const std::optional<EventFilter> allowed = backends::narrowed(filter, statuses_before(change.kind));
   if (!allowed) return 0;
-  write_recorded(*this);  // Otherwise the record of an earlier delivery would finish the event again.
   const std::lock_guard lock(db_->mutex);
   const Timestamp at = now();
-  const std::vector<Event> events = in_memory::page_of(db_->table, *allowed, {limit, false, {}, false}, at);
-  for (const Event& event : events) {
-    db_->table.make_due(event.id, at, due);
-    db_->subscriptions.note_changed(event.id);
-  }
-  if (!events.empty()) db_->announce();
-  return events.size();
-}
-
-/// Runs a command of the operator on the first `limit` matching events it is allowed on.
-std::size_t MemoryRepository::run_on(const EventFilter& filter, CommandInput command, std::size_t limit) {
-  const std::lock_guard lock(db_->mutex);
-  command.now = now();
-  const IdSet waiting = db_->table.waiting();  // a copy: commands change it
   std::size_t count = 0;
-  for (const std::int64_t id : waiting) {
-    if (count >= limit) break;
-    if (!matches(filter, db_->table.at(id), command.now) || db_->table.run(id, command) == nullptr) continue;
-    if (command.command == Command::cancel) db_->subscriptions.note_changed(id);
+  for (const std::int64_t id : in_memory::ids_to_change(db_->table, *allowed, limit, at)) {
+    if (db_->table.update(id, [&](Event& event) { return apply(event, change, at); }) == nullptr) continue;
+    if (!is_requeue) db_->subscriptions.note_changed(id);
     ++count;
   }
   if (count > 0) db_->announce();
   return count;
 }
 
+std::size_t MemoryRepository::count_due(Removal removal, Timestamp before, std::size_t most) {
+  start_ages();
+  const std::lock_guard lock(db_->mutex);
+  const std::size_t archived = removal == Removal::purge ? in_memory::old_in_archive(*db_, {before}).size() : 0;
+  return std::min(most, archived + old_ids(*db_, {before, most}).size());
+}
+
 std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
   start_ages();
   const std::lock_guard lock(db_->mutex);
-  const auto ids = old_ids(*db_, before, limit);
+  const auto ids = old_ids(*db_, {before, limit});
   for (const std::int64_t id : ids) {
     Event& event = db_->archive.insert(id, db_->table.take(id)).event;
     event.archived = true;
@@ -414,20 +381,20 @@ std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
   return ids.size();
 }
 
-std::size_t MemoryRepository::purge(Timestamp before, std::size_t limit) {
+std::size_t MemoryRepository::remove(const PurgeRequest& request) {
+  const Timestamp before = request.before;
+  const std::size_t limit = request.limit;
   start_ages();
   std::unique_lock lock(db_->mutex);
   // Archived ones first, and of those the ones that rest longest.
-  IdsByTime archived;
-  for (const std::int64_t id : db_->archive.ids())
-    if (const Event& event = db_->archive.at(id).event; is_old(event, before)) archived.insert({event.update_time, id});
+  const IdsByTime archived = in_memory::old_in_archive(*db_, request);
   std::size_t count = 0;
   for (auto next = archived.begin(); next != archived.end() && count < limit; ++next, ++count) {
     const std::unique_ptr<MemoryTable::Row> row = db_->archive.take((*next).second);
     db_->stats.add_purged(row->event);
     db_->by_number.erase(row->event.event_no);
   }
-  for (const std::int64_t id : old_ids(*db_, before, limit - count)) {
+  for (const std::int64_t id : old_ids(*db_, {before, limit - count, request.ids})) {
     db_->purge_row(id);
     ++count;
   }
@@ -463,11 +430,6 @@ std::unique_ptr<IEventRepository> in_memory::connect(std::shared_ptr<MemoryDatab
 
 std::unique_ptr<IEventRepository> make_memory_repository(MemoryOptions options) {
   return make_memory_repository(make_memory_database(std::move(options)));
-}
-
-bool consume_once(MemoryDatabase& database, std::string_view consumer, std::string_view event_no) {
-  const std::lock_guard lock(database.mutex);
-  return database.inbox.emplace(consumer, event_no).second;
 }
 
 }  // namespace waybill

@@ -11,6 +11,7 @@
 
 #include "memory/id_set.hpp"
 #include "memory/memory_drop_order.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/wait.hpp"
 
@@ -22,6 +23,9 @@ class MemoryTable {
   using Aggregates = std::unordered_map<std::string, IdSet>;
 
  public:
+  using Ids = IdSet;
+  using TimedIds = IdsByTime;
+
   /// An event keeps its address for as long as its row exists, in the table or outside.
   struct Row {
     Event event;
@@ -41,55 +45,24 @@ class MemoryTable {
     return rows_.take(id);
   }
 
-  /// Runs one command of the lifecycle, and returns the event. If the command is not allowed, nothing changes and the
-  /// result is null.
-  [[nodiscard]] const Event* run(std::int64_t id, const CommandInput& input) {
+  /// Lets `change` change the event, and returns the event if that returns true. It returns null for an unknown id too.
+  template <class Change>
+  const Event* update(std::int64_t id, Change change) {
     Row* row = rows_.find(id);
     if (row == nullptr) return nullptr;
     index_state(row->event, false);
-    const bool applied = apply(row->event, input);
-    if (applied) row->event.update_time = input.now;
+    const bool is_changed = change(row->event);
     update_indexes(*row);
-    return applied ? &row->event : nullptr;
-  }
-
-  /// Applies reschedule() to an event that is not in progress. With `due`, only that time of a pending event changes.
-  void make_due(std::int64_t id, Timestamp now, std::optional<Timestamp> due) {
-    Row& row = rows_.at(id);
-    index_state(row.event, false);
-    if (due) row.event.next_retry_time = due;
-    if (due || reschedule(row.event, now)) row.event.update_time = now;
-    update_indexes(row);
-  }
-
-  /// Extends the lease, and returns false if the token no longer holds it.
-  [[nodiscard]] bool extend(const Token& token, Timestamp now, Duration lease) {
-    Row* row = rows_.find(token.id);
-    if (row == nullptr || row->event.publish_status != Status::in_progress || token_of(row->event) != token)
-      return false;
-    index_state(row->event, false);
-    row->event.lock_until = now + lease;
-    row->event.update_time = now;
-    update_indexes(*row);
-    return true;
-  }
-
-  /// Replaces the times of the event's lease or retry delay with those of `wait`, as after the clock was set back.
-  void restart_wait(std::int64_t id, const Wait& wait) {
-    Row& row = rows_.at(id);
-    Event& event = row.event;
-    index_state(event, false);
-    (wait.status == Status::in_progress ? event.lock_until : event.next_retry_time) = wait.end;
-    event.update_time = wait.changed.value_or(event.update_time);
-    event.last_publish_time = wait.claimed;
-    update_indexes(row);
+    return is_changed ? &row->event : nullptr;
   }
 
   void set_claim_time(std::int64_t id, Timestamp time) { rows_.at(id).event.last_publish_time = time; }
-  void set_update_time(std::int64_t id, Timestamp time) { rows_.at(id).event.update_time = time; }
+  /// No index covers a finished event, so it may be changed in place as long as it stays finished.
+  [[nodiscard]] Event& finished_at(std::int64_t id) { return rows_.at(id).event; }
 
   [[nodiscard]] const IdSet& ids() const { return rows_.ids(); }
   [[nodiscard]] const Event& at(std::int64_t id) const { return rows_.at(id).event; }
+  [[nodiscard]] static std::size_t bytes_of(const Event& event) { return content_bytes(event); }
   /// Returns null for an id that no row has.
   [[nodiscard]] const Event* find(std::int64_t id) const {
     const Row* row = rows_.find(id);

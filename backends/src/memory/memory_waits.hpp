@@ -1,38 +1,41 @@
 #pragma once
-// Gives ClockWatch (common/times/clock_watch.hpp) access to the leases and retry times of an in-memory database, so
+// Gives ClockWatch (waybill/detail/clock_watch.hpp) access to the leases and retry times of an in-memory database, so
 // that it can restart them when the clock is set.
 
-#include "common/times/clock_watch.hpp"
 #include "memory_database.hpp"
+#include "waybill/detail/clock_watch.hpp"
+#include "waybill/detail/store_requests.hpp"
 
 namespace waybill {
 
 /// Holds the database's mutex while it lives.
-class MemoryWaits final : public backends::WaitRows {
+class MemoryWaits final : public WaitRows {
  public:
   explicit MemoryWaits(MemoryDatabase& db) : db_(db), lock_(db.mutex) {}
 
   Timestamp now() override { return db_.options.clock->now(); }
 
-  std::vector<backends::StoredWait> read(Status status, Timestamp after, const backends::WaitIndexPosition& below,
-                                         std::size_t most) override {
+  std::vector<StoredWait> read(Status status, Timestamp after, const WaitIndexPosition& below,
+                               std::size_t most) override {
     const IdsByTime& index = status == Status::in_progress ? db_.table.leases()
                              : status == Status::failed    ? db_.table.retries()
                                                            : db_.table.scheduled();
-    std::vector<backends::StoredWait> page;
+    std::vector<StoredWait> page;
     for (auto next = std::make_reverse_iterator(index.lower_bound({below.ends_at, below.id}));
          next != index.rend() && page.size() < most; ++next) {
       const auto [end, id] = *next;
       if (end <= after) break;
-      const Event& event = db_.table.at(id);
-      page.push_back(
-          {{end, 0, id}, {status, end, event.update_time, event.last_publish_time, event.fail_reason.has_value()}});
+      page.push_back({{end, 0, id}, wait_of(db_.table.at(id)).value()});
     }
     return page;
   }
 
-  std::size_t restart(std::span<const backends::StoredWait> restarts) override {
-    for (const backends::StoredWait& one : restarts) db_.table.restart_wait(one.index_position.id, one.wait);
+  std::size_t restart(std::span<const StoredWait> restarts) override {
+    for (const StoredWait& one : restarts)
+      db_.table.update(one.index_position.id, [&](Event& event) {
+        set_wait(event, one.wait);
+        return true;
+      });
     db_.announce();
     return restarts.size();
   }
@@ -42,9 +45,7 @@ class MemoryWaits final : public backends::WaitRows {
     std::vector<ExpiredLease> leases;
     for (const auto [until, id] : db_.table.leases()) {
       if (until > at || leases.size() >= limit) break;
-      const Event& event = db_.table.at(id);
-      leases.push_back({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
-                        event.publish_channel, event.topic});
+      leases.push_back(expired_lease_of(db_.table.at(id)));
     }
     return leases;
   }

@@ -11,7 +11,7 @@ namespace {
 
 class MemoryWriteOnceTable final : public IWriteOnceTable {
  public:
-  MemoryWriteOnceTable(MemoryDatabase& database, std::uint64_t& seen, backends::WrongTimesLog& wrong_times)
+  MemoryWriteOnceTable(MemoryDatabase& database, std::uint64_t& seen, WrongTimesLog& wrong_times)
       : db_(database), seen_change_count_(seen), wrong_times_(wrong_times) {}
 
   // Lists the lowest ids of new events, which are pending and have no due time. For ordered delivery it also lists the
@@ -89,9 +89,10 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
     input.command = Command::complete;
     input.now = event.delivered;
     input.sent = event.sent;
-    if (!is_as_read || !is_new_event(*row) || db_.table.run(event.id, input) == nullptr)
+    if (!is_as_read || !is_new_event(*row) ||
+        db_.table.update(event.id, [&](Event& one) { return apply(one, input); }) == nullptr)
       return row->publish_status == Status::succeeded;
-    db_.table.set_update_time(event.id, db_.options.clock->now());
+    db_.table.finished_at(event.id).update_time = db_.options.clock->now();
     db_.last_claim = std::max(db_.last_claim, event.sent);
     if (!purges) return true;
     db_.purge_row(event.id);
@@ -101,13 +102,13 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
 
   MemoryDatabase& db_;
   std::uint64_t& seen_change_count_;
-  backends::WrongTimesLog& wrong_times_;
+  WrongTimesLog& wrong_times_;
 };
 
 }  // namespace
 
 std::unique_ptr<IWriteOnceTable> write_once_table_of(MemoryDatabase& database, std::uint64_t& seen,
-                                                     backends::WrongTimesLog& wrong_times) {
+                                                     WrongTimesLog& wrong_times) {
   return std::make_unique<MemoryWriteOnceTable>(database, seen, wrong_times);
 }
 

@@ -10,6 +10,6 @@ namespace waybill {
 
 /// `seen` is the database's `changes` as of the connection's last claim. All arguments must outlive the result.
 [[nodiscard]] std::unique_ptr<IWriteOnceTable> write_once_table_of(MemoryDatabase& database, std::uint64_t& seen,
-                                                                   backends::WrongTimesLog& wrong_times);
+                                                                   WrongTimesLog& wrong_times);
 
 }  // namespace waybill

@@ -47,7 +47,7 @@ class TableWalk {
     for_each_condition(filter, [&](const char* text, const auto&) { conditions_.append(" AND ").append(text); });
   }
 
-  void visit_in_slices(const detail::IEventWalk::Visitor& visit) {
+  void visit_in_slices(const detail::StoreServices::EventsVisitor& visit) {
     Slice slice;
     do {
       std::vector<Event> events = store_.read("reconcile", [&] {
@@ -61,7 +61,7 @@ class TableWalk {
   }
 
   /// Reads all rows with one statement, for a table whose rows have no ids of their own.
-  void visit_in_one_statement(const detail::IEventWalk::Visitor& visit) {
+  void visit_in_one_statement(const detail::StoreServices::EventsVisitor& visit) {
     bool has_visited = false;
     store_.read("reconcile", [&] {
       if (has_visited) throw StorageError(ErrorCode::unavailable, "the reading of the table was interrupted");
@@ -117,7 +117,7 @@ class TableWalk {
 }  // namespace
 
 // The archive is read last, so that an event that is being moved there is not missed.
-void walk_events(OpenStore& store, const EventFilter& filter, const detail::IEventWalk::Visitor& visit) {
+void walk_events(OpenStore& store, const EventFilter& filter, const detail::StoreServices::EventsVisitor& visit) {
   const Table::Traits traits = store.guarded("reconcile", [&] { return store.table().traits(); });
   TableWalk live(store, filter, false);
   traits.assigns_ids_on_discovery ? live.visit_in_one_statement(visit) : live.visit_in_slices(visit);

@@ -1,13 +1,13 @@
 #pragma once
 // Reads all events of an SQL store that match a filter, including the archived ones, so that `waybill reconcile` can
-// compare them with what a receiver has. It implements detail::IEventWalk.
+// compare them with what a receiver has. It implements StoreServices::walk().
 
 #include "common/open_store.hpp"
-#include "waybill/detail/event_walk.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::backends {
 
-void walk_events(OpenStore& store, const EventFilter& filter, const detail::IEventWalk::Visitor& visit);
+void walk_events(OpenStore& store, const EventFilter& filter, const detail::StoreServices::EventsVisitor& visit);
 /// Returns the earliest update_time in the archive, or nullopt if the archive is empty or the table has none.
 [[nodiscard]] std::optional<Timestamp> oldest_in_archive(OpenStore& store);
 

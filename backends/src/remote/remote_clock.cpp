@@ -34,7 +34,7 @@ class ServerWaitRows final : public backends::StoredWaits {
   // Returns whether the row's update_time can be believed. On MySQL, another program's UPDATE may have stamped it with
   // a local time that lies ahead. Only Waybill writes the history of attempts, so a time that is no later than the last
   // attempt is its own.
-  bool trusts_change_time(const backends::StoredWait& row, Timestamp now) override {
+  bool trusts_change_time(const StoredWait& row, Timestamp now) override {
     if (!may_be_local_time(row.wait, now)) return true;
     return store_.read("attempts", [&] {
       if (!store_.table().traits().has_external_writers) return true;
@@ -117,7 +117,7 @@ class ServerWaitRows final : public backends::StoredWaits {
                               {"by_tries", seeds ? "retry_count DESC," : ""}});
   }
 
-  Statement& bind_resume_position(Statement& query, const backends::WaitIndexPosition& below) override {
+  Statement& bind_resume_position(Statement& query, const WaitIndexPosition& below) override {
     return query.add(below.ends_at, below.ends_at, below.retry_count, below.ends_at, below.retry_count)
         .add_id(below.id);
   }
@@ -130,6 +130,6 @@ class ServerWaitRows final : public backends::StoredWaits {
 
 }  // namespace
 
-std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<ServerWaitRows>(store); }
+std::unique_ptr<WaitRows> waits_of(Store& store) { return std::make_unique<ServerWaitRows>(store); }
 
 }  // namespace waybill::remote

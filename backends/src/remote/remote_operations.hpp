@@ -4,9 +4,9 @@
 // contract. The other files of this folder define them.
 
 #include "common/requests.hpp"
-#include "common/times/clock_watch.hpp"
 #include "common/upkeep/removal_scope.hpp"
 #include "remote/remote_store.hpp"
+#include "waybill/detail/clock_watch.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"
 
@@ -27,7 +27,7 @@ void detect_server_clock_change(Store& store, const ClaimResult& result);
 [[nodiscard]] UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t> ids,
                                                     std::size_t max_bytes);
 [[nodiscard]] std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge);
-[[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
+[[nodiscard]] std::unique_ptr<WaitRows> waits_of(Store& store);
 
 [[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
 [[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
@@ -38,8 +38,7 @@ void detect_server_clock_change(Store& store, const ClaimResult& result);
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const SummaryVisitor& visit);
 [[nodiscard]] PublishedPage replay(Store& store, const PublishedRequest& request);
 
-std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,
-                          const backends::ChangeInput& input, std::size_t limit);
+std::size_t change_events(Store& store, const EventFilter& filter, const EventChange& change, std::size_t limit);
 std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
                            backends::Priority priority);
 std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,

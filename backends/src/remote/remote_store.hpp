@@ -74,7 +74,6 @@ class Store : public backends::OpenStore {
     return {.has_existing_table = settings_.table.has_value(),
             .limits = settings_.limits,
             .fixed_fields = settings_.table ? fixed_fields(*settings_.table) : FixedFields{},
-            .holds_retries = true,
             .default_attempts = default_attempts(settings_.table)};
   }
   [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
@@ -91,7 +90,7 @@ class Store : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
   void wait_for_commit(Duration timeout);
-  /// These two implement the methods of IStoreMaintenance with the same names. doze() sleeps until the server announces
+  /// These two implement the methods of StoreServices with the same names. doze() sleeps until the server announces
   /// a commit or the timeout ends, and has_news() returns whether anything has changed that calls for a claim.
   void doze(Duration timeout);
   [[nodiscard]] bool has_news();

@@ -72,7 +72,7 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
     // row.
     rounds_without_progress = missing.size() < before ? 0 : rounds_without_progress + 1;
     if (rounds_without_progress > kMaxRoundsWithoutProgress && events_[missing.front()].id)
-      backends::refuse_taken_id(events_[missing.front()]);
+      refuse_taken_id(events_[missing.front()]);
     if (rounds_without_progress > kMaxRoundsWithoutProgress)
       throw StorageError(ErrorCode::schema,
                          events_[missing.front()].event_no +
@@ -156,8 +156,7 @@ BatchWriter::Rows BatchWriter::resolve_already_stored(Statements& statements, co
 
 void BatchWriter::set_result_from_stored(const Event& stored, std::size_t index) {
   const bool ours = given_ids_[index] != 0 && stored.id == given_ids_[index];
-  results_[index] =
-      ours ? AppendResult{AppendStatus::inserted, stored.id, {}} : backends::repetition_of(stored, events_[index]);
+  results_[index] = ours ? AppendResult{AppendStatus::inserted, stored.id, {}} : repetition_of(stored, events_[index]);
 }
 
 /// Sets the results of the events whose number occurs earlier in the batch, by comparing them with the stored event.

@@ -2,10 +2,10 @@
 // The operations of the SQLite store. common/sql_repository.hpp calls them and describes their contract.
 
 #include "common/requests.hpp"
-#include "common/times/clock_watch.hpp"
 #include "common/times/store_times.hpp"
 #include "common/upkeep/removal_scope.hpp"
 #include "sqlite/sqlite_store.hpp"
+#include "waybill/detail/clock_watch.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/glance.hpp"
 
@@ -23,7 +23,7 @@ namespace waybill::sqlite {
                                                     std::size_t max_bytes);
 [[nodiscard]] std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge);
 [[nodiscard]] bool is_order_index_deferred(Store& store);
-[[nodiscard]] std::unique_ptr<backends::WaitRows> waits_of(Store& store);
+[[nodiscard]] std::unique_ptr<WaitRows> waits_of(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode mode);
 
 [[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
@@ -40,8 +40,7 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Summ
 /// Returns the findings for `doctor` that concern biz_outbox_event alone.
 [[nodiscard]] std::vector<Finding> outbox_findings(Statements& statements);
 
-std::size_t change_events(Store& store, const EventFilter& filter, backends::Change change,
-                          const backends::ChangeInput& input, std::size_t limit);
+std::size_t change_events(Store& store, const EventFilter& filter, const EventChange& change, std::size_t limit);
 std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
                            backends::Priority priority);
 std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
@@ -54,7 +53,7 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
 std::size_t shrink_file(Store& store, std::int64_t pages = INT64_MAX);
 /// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.
 bool purge_for_room(Store& store);
-/// These two implement IStoreMaintenance::tend_file() and watch_file().
+/// These two implement StoreServices::tend_file() and watch_file().
 void tend_shared_file(Store& store) noexcept;
 [[nodiscard]] std::shared_ptr<void> watch_shared_file(Store& store);
 

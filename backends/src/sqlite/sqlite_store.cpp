@@ -421,7 +421,6 @@ StoreTraits Store::traits() const {
           .limits = options_.limits,
           .fixed_fields = options_.table ? fixed_fields(*options_.table) : FixedFields{},
           .name_in_file = table_name_,
-          .holds_retries = true,
           .default_attempts = default_attempts(options_.table)};
 }
 

@@ -162,13 +162,13 @@ class OutboxMirror {
     if (const auto known = synced_rows_.find(id); known != synced_rows_.end() && row == known->second) return;
     const Timestamp now = memory_copy_->options.clock->now();
     const Event* old = memory_copy_->table.find(id);
-    const std::optional<Timestamp> created = old != nullptr ? std::optional(old->create_time) : std::nullopt;
+    if (!row) return forget(id);
+    const Timestamp created = old != nullptr ? old->create_time : create_time_of(*row, written.inserted);
     forget(id);
-    if (!row) return;
     if (const Event* replaced = memory_copy_->find(row->event_no))
       forget(replaced->id);  // INSERT OR REPLACE has deleted it without firing the trigger.
     synced_rows_[id] = *row;
-    row->create_time = created.value_or(create_time_of(*row, written.inserted));
+    row->create_time = created;
     if (row->next_retry_time) row->next_retry_time = written.scheduled.test_time_of(*row->next_retry_time);
     const bool is_due_time_moved = row->next_retry_time != synced_rows_[id].next_retry_time;
     row->update_time = now;
@@ -249,11 +249,11 @@ class MirroredRepository final : public ForwardingRepository {
     if (name == notes::kRules) sync();
     return is_replaced;
   }
-  std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
+  std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override {
     sync();
-    const std::size_t cancelled = inner_->cancel(filter, reason, limit);
+    const std::size_t changed = inner_->change(filter, change, limit);
     sync();
-    return cancelled;
+    return changed;
   }
 
  private:
@@ -274,7 +274,7 @@ TestRelay::Backing SqliteTestRelay::mirror_of(sqlite3* connection, const TestRel
   require_current(statements, "this database");
   if (const RuleValues changes = rules_of(options); !changes.empty()) {
     StoreRules rules = notes::kRules.read(statements);
-    rules.change(changes, {.since = options.start}, {.file = "main", .default_attempts = {NewEvent{}.max_retry_count}});
+    rules.change(changes, {.since = options.start}, {.file = "main"});
     notes::kRules.write(statements, rules);
   }
   const auto mirror = std::make_shared<OutboxMirror>(connection, copy);

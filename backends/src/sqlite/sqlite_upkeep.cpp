@@ -17,7 +17,6 @@ namespace waybill::sqlite {
 namespace {
 
 namespace texts = sql::sqlite;
-using backends::Change;
 using backends::EventTable;
 using backends::Priority;
 
@@ -109,23 +108,22 @@ std::size_t look_after(Store& store, const Chore& chore) {
   return store.write_for(chore.purpose, chore.doing, search_and_change);
 }
 
-std::size_t change_rows(Store& store, const EventFilter& filter, Change how, const backends::ChangeInput& input,
-                        const Ids& ids) {
+std::size_t change_rows(Store& store, const EventFilter& filter, const EventChange& change, const Ids& ids) {
   constexpr std::array<std::string_view, 4> kTexts{texts::requeue_row, texts::cancel_row, texts::reschedule_row,
                                                    texts::set_due_row};
   store.reserve().expect_rows(ids.size());
-  const std::string kept = store.reserve().reason_to_keep(input.reason);
+  const std::string kept = store.reserve().reason_to_keep(change.reason);
   const Timestamp time = store.now();
   std::size_t count = 0;
   for (const std::int64_t id : ids) {
-    Statement& row = store.rows().get(kTexts[static_cast<std::size_t>(how)]);
+    Statement& row = store.rows().get(kTexts[static_cast<std::size_t>(change.kind)]);
     row.add(id, time);
-    if (how == Change::cancel) row.add(kept);
-    if (how == Change::set_due_time) row.add(input.due);
+    if (change.kind == EventChange::Kind::cancel) row.add(kept);
+    if (change.kind == EventChange::Kind::set_due_time) row.add(change.due);
     count += row.run();
   }
   store.table().show(ids);
-  if (how != Change::requeue) backends::note_changed(store.table(), ids);
+  if (change.kind != EventChange::Kind::requeue) backends::note_changed(store.table(), ids);
   if (std::none_of(filter.statuses.begin(), filter.statuses.end(), is_final)) return count;
   queue_days_of(store.rows(), ids);
   add_to_counter(store.rows(), "rollup_turn", 1);
@@ -194,15 +192,16 @@ std::size_t purge_booked(Store& store, const backends::RemovalScope& scope, Time
 
 }  // namespace
 
-std::size_t change_events(Store& store, const EventFilter& filter, Change how, const backends::ChangeInput& input,
-                          std::size_t limit) {
-  const char* doing = name_of(how);
+std::size_t change_events(Store& store, const EventFilter& filter, const EventChange& change, std::size_t limit) {
+  const char* doing = backends::name_of(change.kind);
   const auto ask = [&](const EventFilter& which, const Page& page) { return list_events(store, which, page); };
-  const auto matching = [&](std::size_t most) { return store.table().to_change(filter, command_like(how), most, ask); };
+  const auto matching = [&](std::size_t most) {
+    return store.table().to_change(filter, backends::command_like(change.kind), most, ask);
+  };
   if (store.guarded(doing, [&] { return store.table().traits().search_writes; })) {
     std::size_t changed = 0;
     store.fitting(limit, nullptr, [&](std::size_t most) {
-      changed = store.write(doing, [&] { return change_rows(store, filter, how, input, matching(most)); });
+      changed = store.write(doing, [&] { return change_rows(store, filter, change, matching(most)); });
     });
     return changed;
   }
@@ -215,11 +214,11 @@ std::size_t change_events(Store& store, const EventFilter& filter, Change how, c
     }
     return found;
   };
-  const auto change = [&](Ids ids) {
+  const auto write = [&](Ids ids) {
     std::erase_if(ids, [&](std::int64_t id) { return !still_matches(store, filter, id); });
-    return change_rows(store, filter, how, input, ids);
+    return change_rows(store, filter, change, ids);
   };
-  return look_after(store, {doing, Purpose::change, purge_for_room, search, change});
+  return look_after(store, {doing, Purpose::change, purge_for_room, search, write});
 }
 
 std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,

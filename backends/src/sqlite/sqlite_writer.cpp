@@ -30,7 +30,7 @@ std::uint64_t bytes_of(std::span<const NewEvent> events) {
 /// nullopt: `find` does not know its number.
 std::optional<AppendResult> compare(Statements& statements, std::string_view find, const NewEvent& event) {
   const std::optional<Event> stored = first_event(statements.get(find).add(event.event_no));
-  return stored ? std::optional(backends::repetition_of(*stored, event)) : std::nullopt;
+  return stored ? std::optional(repetition_of(*stored, event)) : std::nullopt;
 }
 
 /// A statement opens the table, its indexes and its sequence once for all its rows, which halves SQLite's work.
@@ -92,7 +92,7 @@ class Inserter {
       if (stored && inserted != 0 && stored->id > highest_id_)
         *row.result = {AppendStatus::inserted, highest_id_ = stored->id, {}};
       else if (stored)
-        *row.result = backends::repetition_of(*stored, *row.event);
+        *row.result = repetition_of(*stored, *row.event);
     }
   }
 

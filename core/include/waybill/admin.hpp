@@ -91,7 +91,7 @@ struct FoundEvents {
 };
 /// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
 [[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
-/// Works like IEventQueries::scan(), also for a subscription. It leaves Search::passes() to the visitor.
+/// Works like IEventRepository::scan(), also for a subscription. It leaves Search::passes() to the visitor.
 void scan_search(IEventRepository& store, const Search& search, Page page, const SummaryVisitor& visit);
 
 /// Returns the event's failure reason with a `*` for each id, number, time and mail address, so that it matches the

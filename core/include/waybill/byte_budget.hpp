@@ -22,7 +22,8 @@ class ByteBudget {
  public:
   explicit ByteBudget(std::size_t most = 0) noexcept : bytes_left_(most != 0 ? most : kUnbounded) {}
 
-  void take(const EventContent& event) noexcept { bytes_left_ -= std::min(bytes_left_, content_bytes(event)); }
+  void take(std::size_t bytes) noexcept { bytes_left_ -= std::min(bytes_left_, bytes); }
+  void take(const EventContent& event) noexcept { take(content_bytes(event)); }
   [[nodiscard]] bool spent() const noexcept { return bytes_left_ == 0; }
   [[nodiscard]] std::size_t left() const noexcept { return bytes_left_; }
   /// Returns how many more events of `each` bytes fit.
@@ -58,10 +59,11 @@ class ClaimBudget {
   void begin_new() noexcept { pass_budget_ = claim_budget_.spent() ? ByteBudget(1) : claim_budget_; }
   void begin_lending() noexcept { pass_budget_ = claim_budget_; }
 
-  void take(const EventContent& event) noexcept {
-    claim_budget_.take(event);
-    pass_budget_.take(event);
+  void take(std::size_t bytes) noexcept {
+    claim_budget_.take(bytes);
+    pass_budget_.take(bytes);
   }
+  void take(const EventContent& event) noexcept { take(content_bytes(event)); }
   [[nodiscard]] const ByteBudget& pass() const noexcept { return pass_budget_; }
   [[nodiscard]] const ByteBudget& whole() const noexcept { return claim_budget_; }
 

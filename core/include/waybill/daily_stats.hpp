@@ -12,7 +12,7 @@
 //  - days that have more events than were counted. These are the events with a lower id, from a transaction that
 //    committed late or a program that gives ids itself. To find them takes a pass over an index of all events, so only
 //    a call that does not follow one with `more` looks for them.
-// Nothing else can change a number, except IEventUpkeep::make_due(), which has its days counted again. A day all of
+// Nothing else can change a number, except IEventRepository::make_due(), which has its days counted again. A day all of
 // whose events are finished or dead is therefore left alone, however many they are, until one of these brings it back.
 //
 // In the background, a rollup reads only the changed parts of those days. It may find an event up to a day late if its

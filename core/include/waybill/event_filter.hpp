@@ -27,8 +27,16 @@ struct EventFilter {
   std::optional<Timestamp> created_from;   ///< This bound is inclusive.
   std::optional<Timestamp> created_until;  ///< This bound is exclusive.
   std::optional<std::int32_t> min_retry_count;
-  std::optional<std::vector<std::int64_t>> ids{};  ///< List a few hundred at most. Custom stores may ignore it.
+  std::optional<std::vector<std::int64_t>> ids{};  ///< List a few hundred at most.
 };
+
+/// Returns the filter for the backlog: the events that are neither finished nor dead.
+[[nodiscard]] inline EventFilter unfinished_events() {
+  EventFilter filter;
+  filter.statuses = {Status::pending, Status::in_progress, Status::failed};
+  filter.dead = false;
+  return filter;
+}
 
 /// Asks for one page of results, in the order of the ids.
 struct Page {

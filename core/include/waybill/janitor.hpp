@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "waybill/event_repository.hpp"
-#include "waybill/store_care.hpp"
 
 namespace waybill {
 
@@ -72,13 +71,11 @@ class Janitor {
   void roll_up_daily_counts(std::size_t& total);
 
   IEventRepository& store_;
-  IStoreCare* store_maintenance_;
   JanitorOptions options_;
   Rest pause_between_steps_;
   std::string lease_entry_name_;
   std::string own_lease_text_{};  ///< The text that this cleaner last stored to say that the work is its own.
   bool is_pass_ended_{false};     ///< The running pass has been ended.
-  bool store_has_daily_counts_{true};
 };
 
 // These are the names to use in new code.

@@ -19,17 +19,6 @@ inline constexpr std::string_view kOriginHeader = "Waybill-Origin";
 /// A store keeps its origin in the note (metadata entry) of this name.
 inline constexpr std::string_view kOriginNote = "waybill.origin";
 
-/// A store that several processes share offers these operations, with the thread rule and errors of IEventRepository.
-/// For any other store, find(), note() and set_note() are used instead.
-class IOriginStore {
- public:
-  virtual ~IOriginStore() = default;
-  /// Returns the events with these numbers in any order, using few statements. Adopted tables do not support it.
-  [[nodiscard]] virtual std::vector<Event> find_all(std::span<const std::string> numbers) = 0;
-  /// Works like set_note(), but leaves an existing note unchanged.
-  virtual void add_note(std::string_view name, std::string_view value) = 0;
-};
-
 /// Returns whether the name consists of 1 to 64 ASCII letters, digits and characters of `-._:/@`.
 [[nodiscard]] constexpr bool is_origin(std::string_view name) noexcept {
   for (const char c : name)

@@ -40,12 +40,12 @@ struct Outage {
 };
 
 /// Returns the destinations of a store that are paused for being down. Throws StorageError.
-[[nodiscard]] std::vector<Outage> paused_destinations(IEventQueries& store);
+[[nodiscard]] std::vector<Outage> paused_destinations(IEventRepository& store);
 /// Lifts that pause in the name of `by` and appends the event that says so; if the store is full, a relay appends it
 /// later. The time until the next pause starts anew. Returns whether it was paused. Throws StorageError.
 bool resume_destination(IEventRepository& store, const std::string& key, std::string_view by);
 /// Forgets the outage of a destination that is gone, without an event. Throws StorageError.
-void forget_destination(IEventQueries& store, const std::string& key);
+void forget_destination(IEventRepository& store, const std::string& key);
 
 /// Keeps the failure streaks and automatic pauses of one relay's destinations in step with those of all other relays,
 /// by way of the store. It has no thread and no clock. Thread-safe.

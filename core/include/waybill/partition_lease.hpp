@@ -53,7 +53,7 @@ class PartitionLease {
   };
 
   /// Reads who has partitions of a route, also under a lease that has run out. It writes nothing.
-  [[nodiscard]] static std::vector<Holder> holders(IEventQueries& store, std::string_view group, std::size_t route);
+  [[nodiscard]] static std::vector<Holder> holders(IEventRepository& store, std::string_view group, std::size_t route);
 
   /// All relays of one `group` must have the same routes, and each its own `owner`. Without a `stopwatch`, which
   /// returns the time since any moment, a step of the clock forward looks like elapsed time.

@@ -96,7 +96,7 @@ class StoreRules {
 };
 
 /// Returns no rules to an account that may not read them. Throws StorageError.
-[[nodiscard]] StoreRules read_rules(IEventQueries& store);
+[[nodiscard]] StoreRules read_rules(IEventRepository& store);
 /// Changes all rules or none, and returns them as they are now. Running relays follow within 20 seconds, and other
 /// programs when they next open the store. Throws ConfigError and StorageError.
 StoreRules change_rules(IEventRepository& store, const RuleValues& changes, const std::string& by = {});

@@ -1,5 +1,5 @@
 #pragma once
-// The statistics that a store reports through IEventQueries: events by status, and the size and age of the backlog.
+// The statistics that a store reports through IEventRepository: events by status, and the size and age of the backlog.
 
 #include <array>
 #include <cstddef>
@@ -68,7 +68,7 @@ struct ChannelBacklog {
   std::uint64_t depth{0};  ///< The events are counted as in Backlog::depth().
 };
 
-/// Holds the answers of IEventQueries::stats() for all events, of backlog() and of backlog_by_channel().
+/// Holds the answers of IEventRepository::stats() for all events, of backlog() and of backlog_by_channel().
 struct EventCounts {
   Stats stats{};
   Backlog backlog{};

@@ -16,7 +16,7 @@ struct FixedFields {
   std::optional<std::string> routing_key{};
 };
 
-/// The answer of IEventQueries::store_traits(). The defaults are safe for any store.
+/// The answer of IEventRepository::store_traits(). The defaults are safe for any store.
 struct StoreTraits {
   /// The file that holds the store; empty for a server and in memory. Relays show that they are alive by a lock on its
   /// directory, where they would otherwise write a heartbeat.
@@ -35,11 +35,9 @@ struct StoreTraits {
   FixedFields fixed_fields{};
   /// Tells the stores in one `file` apart. It is empty for Waybill's own table.
   std::string name_in_file{};
-  /// The store's claims honour RouteRule::retries, and its settlements honour Settlement::charge (the attempt cost).
-  bool holds_retries{false};
   /// An event has one of these as its `max_retry_count` if its producer sets none. RetryPolicy::attempts() replaces
   /// only those. The list is empty if the limit is the application's in any case.
-  std::vector<std::int32_t> default_attempts{};
+  std::vector<std::int32_t> default_attempts{NewEvent{}.max_retry_count};
   /// The table may keep times without a zone, and nobody has named one, so an event's times may be off by hours.
   bool may_have_local_times{false};
 };

@@ -113,7 +113,8 @@ class ISubscriptionTables {
   virtual void read(const Task& task) = 0;
   /// Runs it in a write transaction, of which a store has one at a time. A task that writes must call set_head().
   virtual void write(const Task& task) = 0;
-  /// Blocks until somebody may have committed since the last call, IDeliveryStore::wake() is called, or `timeout` ends.
+  /// Blocks until somebody may have committed since the last call, IEventRepository::wake() is called, or `timeout`
+  /// ends.
   virtual void wait(Duration timeout) = 0;
 
   /// Returns a number that changes when another connection commits, or nullopt if the store can't tell.

@@ -45,7 +45,7 @@ class Subscriptions {
   /// Returns the remembered attempts to deliver the event, successes included: for each subscription the newest 50,
   /// oldest first. See docs/concepts/subscriptions.md for how far a history reaches.
   [[nodiscard]] std::vector<DeliveryAttempt> history_of(const Event& event);
-  /// Works like IEventQueries::query() on the events that the subscription was given. Each has the DeliveryState of
+  /// Works like IEventRepository::query() on the events that the subscription was given. Each has the DeliveryState of
   /// that delivery in place of its own. Expired ones appear as cancelled, and their fail_reason says why.
   [[nodiscard]] std::vector<Event> query(std::string_view name, const EventFilter& filter, const Page& page);
 
@@ -61,7 +61,7 @@ class Subscriptions {
   void update();
   /// Expires the deliveries that have waited longer than `max_age`, and returns how many. Relays do it once a minute.
   std::size_t expire();
-  /// Forgets the attempts that were made before then. IEventUpkeep::purge() does so with its last batch.
+  /// Forgets the attempts that were made before then. IEventRepository::purge() does so with its last batch.
   void forget_history(Timestamp before);
 
  private:

@@ -31,6 +31,11 @@ struct Wait {
   bool has_failed{false};            ///< The event has a `fail_reason`.
 };
 
+/// Returns nullopt for an event that is finished, dead, or new.
+[[nodiscard]] std::optional<Wait> wait_of(const Event& event) noexcept;
+/// Replaces the times of the event's lease or retry delay, as after the clock was set back.
+void set_wait(Event& event, const Wait& wait) noexcept;
+
 [[nodiscard]] constexpr bool is_ahead(std::optional<Timestamp> time, Timestamp now) noexcept {
   return time && *time > now + kClockTolerance;
 }

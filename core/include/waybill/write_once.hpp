@@ -49,7 +49,7 @@ class WriteOnce {
   explicit WriteOnce(WriteOnceOptions options);
 
   /// Returns a connection whose claims, settlements and heartbeats work in this way. Give one to each Relay of the
-  /// process, to its heartbeat, and to a transport that replays. A store without a write_once_table() is returned as it
+  /// process, to its heartbeat, and to a transport that replays. A store that does not support it is returned as it
   /// is. The result may outlive this object.
   [[nodiscard]] std::unique_ptr<IEventRepository> wrap(std::unique_ptr<IEventRepository> store) const;
   /// Lets other relays take the partitions at once. Call it after the last settlement. Throws StorageError.

@@ -3,7 +3,7 @@
 // relay has delivered may still have a pending row.
 //
 // A write-once relay lists such "unwritten" events in delivery records, and updates their rows later. The "sample" is
-// the front of the backlog, as IEventQueries::sample_backlog() returns it, in the order of the ids.
+// the front of the backlog, as IEventRepository::sample_backlog() returns it, in the order of the ids.
 
 #include <algorithm>
 #include <map>
@@ -14,8 +14,8 @@
 #include "queries.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/backlog_age.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
-#include "waybill/store_care.hpp"
 #include "waybill/subscriptions.hpp"
 #include "write_once/delivery_record.hpp"
 
@@ -112,11 +112,10 @@ void count_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
 
 }  // namespace
 
-Backlog aged_backlog(IEventQueries& store) {
+Backlog aged_backlog(IEventRepository& store) {
   Backlog backlog = store.backlog();
   if (backlog.depth() == 0) return backlog;
-  auto* const with_clock = dynamic_cast<IDeliveryStore*>(&store);
-  const Timestamp now = with_clock != nullptr ? with_clock->now() : Timestamp::max();
+  const Timestamp now = store.now();
   backlog.oldest = oldest_waiting_since(backlog.oldest, store.sample_backlog(admin::kBacklogSampleSize), now);
   return backlog;
 }
@@ -161,8 +160,10 @@ StoreCounts count_unfinished(IEventRepository& store) {
   Stats& stats = counts.stats;
   const std::vector<Event> sample = count_with_corrections(store, counts, [&] {
     const Backlog& backlog = counts.backlog = store.backlog();
-    IStoreMaintenance* const maintenance = store.care();
-    if (!backlog.dead || maintenance == nullptr || !maintenance->read_counters(stats)) stats = store.stats({});
+    if (backlog.dead)
+      store.services().read_counters(stats);
+    else
+      stats = store.stats({});
     stats.dead = backlog.dead.value_or(stats.dead);
     stats.by_status = {backlog.pending, backlog.in_progress, 0, backlog.retryable + stats.dead, 0};
   });

@@ -23,7 +23,7 @@ constexpr int kGroupIdBase = 36;
 /// Computes the key of the failure group that an event belongs to, and adds events to their groups.
 class FailureGrouper {
  public:
-  FailureGrouper(IEventQueries& store, GroupBy by, std::string subscription)
+  FailureGrouper(IEventRepository& store, GroupBy by, std::string subscription)
       : group_by_(by), subscription_(std::move(subscription)) {
     if (subscription_.empty()) routes_ = saved_routes(store).value_or(routes_);
   }

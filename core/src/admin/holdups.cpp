@@ -12,8 +12,8 @@
 #include "control/relay_registration.hpp"
 #include "queries.hpp"
 #include "subscriptions/inspection.hpp"
-#include "waybill/detail/deferred_index.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
@@ -67,7 +67,8 @@ void reword_for_all_events(Problem& problem, const DestinationHealth& destinatio
 /// index by aggregate, each such query would read the whole backlog. None is needed then, because the blocked events
 /// that a relay has reached are few, and so are in the sample.
 std::size_t max_aggregates_to_query(IEventRepository& store) {
-  return detail::has_deferred_index(store) ? 0 : kMaxAggregatesQueried;
+  IWriteOnceTable* const table = store.services().write_once_table();
+  return table != nullptr && table->is_index_deferred() ? 0 : kMaxAggregatesQueried;
 }
 
 }  // namespace

@@ -9,8 +9,8 @@
 #include "control/json_note.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/notes.hpp"
-#include "waybill/detail/overdue_rows.hpp"
 #include "waybill/detail/removal_rules.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 
 namespace waybill::admin {
@@ -58,8 +58,6 @@ void record_maintenance_failure(IEventRepository& store, const Retention& retent
 }
 
 std::optional<Problem> find_overdue_retention(IEventRepository& store, const StoreRules& rules, Timestamp now) {
-  auto* const rows = dynamic_cast<detail::IOverdueRows*>(store.care());
-  if (rows == nullptr) return std::nullopt;
   nlohmann::json failure = kMaintenanceFailureNote.read(store);
   const bool has_failed = has_failed_within(failure, kMaintenanceErrorLifetime, now);
   if (!has_failed) failure = nullptr;
@@ -72,8 +70,8 @@ std::optional<Problem> find_overdue_retention(IEventRepository& store, const Sto
     const std::optional<Duration> age = purges ? retention.purge_after : retention.archive_after;
     if (!age || *age >= now.time_since_epoch()) continue;
     const Duration limit = *age + retention_grace_period(*age);
-    const std::size_t overdue =
-        rows->sample_overdue(removal, now - limit, has_failed ? kRowsSampledAfterFailure : kOverdueRowsSampled);
+    const std::size_t overdue = store.services().sample_overdue(
+        removal, now - limit, has_failed ? kRowsSampledAfterFailure : kOverdueRowsSampled);
     if (overdue == 0) continue;
     Problem problem{Problem::Kind::retention, purges ? "purge-after" : "archive-after"};
     problem.reason = text_at(failure, "error");

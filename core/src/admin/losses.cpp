@@ -17,7 +17,7 @@ Problem make_loss_problem(std::string name, std::optional<Timestamp> time, std::
 }
 
 /// Returns the store's record of lost data, or nothing if the account may read only the events.
-std::string read_data_loss_entry(IEventQueries& store) try {
+std::string read_data_loss_entry(IEventRepository& store) try {
   return notes::kLosses.read(store);
 } catch (const StorageError& error) {
   if (error.code() != ErrorCode::denied) throw;

@@ -9,6 +9,7 @@
 #include "admin/search.hpp"
 #include "control/late_cancel_detector.hpp"
 #include "subscriptions/inspection.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/unreadable_type.hpp"
 #include "waybill/health.hpp"
 #include "waybill/wait.hpp"
@@ -48,11 +49,8 @@ class ManualChange {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
     if (!request_.dry_run && !is_one_of_many_subscriptions_ &&
         (!subscription_.empty() || !request_.search.tests.empty() || change_ == ChangeKind::send)) {
-      // The change may go by lists of ids. A custom store that ignored them would change other events too.
       EventFilter none;
       none.ids.emplace();
-      if (!store_.query(none, {1, false, {}, false}).empty())
-        throw ConfigError("this store ignores EventFilter::ids, so it can't change events by pattern");
       none.statuses = {Status::failed};
       // Even a change of no event makes the store take in new rows. Those of an adopted table only then get their ids.
       (void)change_matching_events(none, 1);
@@ -132,7 +130,7 @@ class ManualChange {
 
   /// Returns whether the search may cancel events that a relay has taken without a claim.
   [[nodiscard]] bool may_cancel_too_late(const EventFilter& filter) const {
-    return late_cancel_detector_ && store_.write_once_table() != nullptr && filter.dead != true &&
+    return late_cancel_detector_ && store_.services().write_once_table() != nullptr && filter.dead != true &&
            std::find(filter.statuses.begin(), filter.statuses.end(), Status::pending) != filter.statuses.end();
   }
 

@@ -24,7 +24,7 @@ namespace admin {
 
 /// Returns the subscriptions that may have failed deliveries, unless the search is about one or about routes only.
 [[nodiscard]] std::vector<std::string> failing_subscriptions(IEventRepository& store, const Search& search);
-/// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.
+/// Works like IEventRepository::query(), also for a subscription. It ignores the search's tests.
 [[nodiscard]] std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const Search& search,
                                                         const Page& page);
 /// Works like waybill::scan_search().

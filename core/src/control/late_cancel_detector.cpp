@@ -15,6 +15,7 @@
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/relay_list.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 #include "waybill/partition_lease.hpp"
@@ -28,7 +29,7 @@ namespace {
 // of relays shows that it claims its events or is dead. The relays of a group hold all partitions between them, so it
 // does not matter who has which.
 bool does_write_once_relay_hold_lease(IEventRepository& store) try {
-  IWriteOnceTable* table = store.write_once_table();
+  IWriteOnceTable* table = store.services().write_once_table();
   if (table == nullptr) return false;
   for (const std::string& note : table->note_names(notes::kPartitions))
     for (const PartitionLease::Holder& one :

@@ -64,7 +64,7 @@ std::optional<Pause> pause_of_route(const nlohmann::json& commands, const RouteS
   return parse_pause(member_at(commands, pause_key(commands, route)));
 }
 
-std::vector<RouteState> known_routes(IEventQueries& store, const DestinationCommand& command) {
+std::vector<RouteState> known_routes(IEventRepository& store, const DestinationCommand& command) {
   std::vector<RouteState> known = saved_routes(store).value_or(std::vector<RouteState>{});
   for (RouteState& route : states_of(command.new_routes)) add_route(std::move(route), known);
   // A pause outlives its route, and an operator must still be able to lift it.
@@ -152,7 +152,7 @@ void write_command_to_entry(const DestinationCommand& command, Timestamp now, co
 
 /// Returns null if the entry can't be read, and throws only for an error that may pass. A database user without access
 /// to the metadata can deliver all the same, and so can a store that keeps none. The status writer warns of that.
-nlohmann::json commands_if_readable(IEventQueries& store) {
+nlohmann::json commands_if_readable(IEventRepository& store) {
   try {
     return kCommandsNote.read(store);
   } catch (const StorageError& error) {
@@ -238,7 +238,7 @@ Pause pause_of(const Outage& outage) {
           outage.since};
 }
 
-void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
+void add_pauses(IEventRepository& store, std::vector<RouteState>& routes) {
   const nlohmann::json commands = kCommandsNote.read(store);
   const std::vector<Outage> outages = paused_destinations(store);
   for (RouteState& route : routes) {

@@ -76,7 +76,7 @@ void add_to_history_entry(std::uint64_t step, const RouteSamples& samples, nlohm
 }
 
 /// Reads all steps, because an idle relay's last count may be older than those that are asked for.
-std::map<std::uint64_t, RouteSamples> read_stored_steps(IEventQueries& store, const HistoryScale& scale) {
+std::map<std::uint64_t, RouteSamples> read_stored_steps(IEventRepository& store, const HistoryScale& scale) {
   std::map<std::uint64_t, RouteSamples> steps;
   for (std::uint64_t number = 0; number < entry_count_in_ring(scale); ++number) {
     const nlohmann::json sheet = history_entry_note(scale, number).read(store);
@@ -115,7 +115,7 @@ std::optional<double> RouteSample::latency(unsigned percentile) const {
   return std::nullopt;
 }
 
-void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& samples) {
+void add_to_history(IEventRepository& store, Timestamp now, const RouteSamples& samples) {
   if (samples.empty()) return;
   for (const HistoryScale& scale : {kByMinute, kByHour}) {
     const std::uint64_t step = time_step_index(now, scale);
@@ -127,7 +127,7 @@ void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& sam
 
 // Returns the last `count` steps, the oldest first. A backlog holds until it is counted again, so `backlogs` carries
 // each route's last count forward into the steps that have none.
-std::vector<RouteSamples> read_history(IEventQueries& store, Timestamp now, const HistoryScale& scale,
+std::vector<RouteSamples> read_history(IEventRepository& store, Timestamp now, const HistoryScale& scale,
                                        std::size_t count) {
   const std::map<std::uint64_t, RouteSamples> kept = read_stored_steps(store, scale);
   const std::uint64_t last = time_step_index(now, scale);

@@ -186,7 +186,7 @@ void add_route(RouteState route, std::vector<RouteState>& routes) {
 
 // Replaces the writer's elements, keeps those of the relays that `writer.others` names, and drops the rest. A writer
 // that is ending puts its own last, so that readers prefer what the running relays know.
-void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
+void save_routes(IEventRepository& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
   kRoutesNote.edit(store, [&](nlohmann::json& entries) {
     // The list of relays is read after this entry, so it has every relay that has written into the entry.
     const std::vector<std::uint64_t> others = writer.others();
@@ -202,7 +202,7 @@ void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, co
   });
 }
 
-std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
+std::optional<std::vector<RouteState>> saved_routes(IEventRepository& store) {
   const nlohmann::json entries = kRoutesNote.read(store);
   if (!entries.is_array()) return std::nullopt;
   std::vector<RouteState> routes;
@@ -220,7 +220,7 @@ std::vector<std::uint64_t> count_by_route(const std::vector<ChannelBacklog>& bac
   return counts;
 }
 
-std::uint64_t count_unroutable(IEventQueries& store, const RouteFilter& routes) {
+std::uint64_t count_unroutable(IEventRepository& store, const RouteFilter& routes) {
   return count_by_route(store.backlog_by_channel(), routes).back();
 }
 

@@ -31,12 +31,12 @@ std::string source_name(const Url& url) {
   return name.to_string();
 }
 
-SourcePlace read_source_place(IEventQueries& store, const std::string& source) {
+SourcePlace read_source_place(IEventRepository& store, const std::string& source) {
   const nlohmann::json note = source_position_note(source).read(store);
   return {text_at(note, "checkpoint"), static_cast<std::size_t>(count_at(note, "wanted_bytes"))};
 }
 
-void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place) {
+void write_source_place(IEventRepository& store, const std::string& source, const SourcePlace& place) {
   source_position_note(source).write(
       store, json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}}));
 }
@@ -54,7 +54,7 @@ void record_loss(IEventRepository& store, const std::string& source, std::option
   });
 }
 
-std::vector<SourceLosses> read_losses(IEventQueries& store) {
+std::vector<SourceLosses> read_losses(IEventRepository& store) {
   std::vector<SourceLosses> all;
   nlohmann::json note;
   try {

@@ -11,11 +11,10 @@
 #include "admin/search.hpp"
 #include "subscriptions/deliveries.hpp"
 #include "subscriptions/history.hpp"
-#include "waybill/detail/event_walk.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/fitted.hpp"
-#include "waybill/store_care.hpp"
 #include "write_once/delivery_record.hpp"
 
 namespace waybill::reconciling {
@@ -23,19 +22,10 @@ namespace {
 
 using SerializedIntegerFields = std::array<std::int64_t, 10>;
 
-detail::IEventWalk* event_walk_of(IEventRepository& store) { return dynamic_cast<detail::IEventWalk*>(store.care()); }
-
-void for_each_event(IEventRepository& store, const EventFilter& filter, const std::function<void(Event&)>& visit) {
-  const auto visit_all = [&](std::span<Event> events) {
+void walk_events(IEventRepository& store, const EventFilter& filter, const std::function<void(Event&)>& visit) {
+  store.services().walk(filter, [&](std::span<Event> events) {
     for (Event& event : events) visit(event);
-  };
-  if (detail::IEventWalk* table = event_walk_of(store)) return table->walk(filter, visit_all);
-  for (Page page{kMaxEventsPerStatement, false, {}, false};;) {
-    std::vector<Event> events = store.query(filter, page);
-    if (events.empty()) return;
-    page.after_id = events.back().id;
-    visit_all(events);
-  }
+  });
 }
 
 /// A snapshot of the write-once delivery records, whose size WriteOnceOptions::most_unwritten bounds. Take it before
@@ -84,7 +74,7 @@ class ExpectedEventReader {
 
   std::uint64_t read_events_of_routes() {
     const DeliveryRecordSnapshot unwritten(store_);
-    for_each_event(store_, request_.search.filter, [&](Event& event) {
+    walk_events(store_, request_.search.filter, [&](Event& event) {
       unwritten.apply_recorded_delivery(event);
       add_if_expected(event);
     });
@@ -98,7 +88,7 @@ class ExpectedEventReader {
     Search search{request_.search.filter, {}, request_.search.subscription};
     const Subscription subscription = require_subscription(store_, search.subscription);
     detail::ExternalSort ids;
-    for_each_event(store_, subscribed::without_state_conditions(search.filter), [&](Event& event) {
+    walk_events(store_, subscribed::without_state_conditions(search.filter), [&](Event& event) {
       if (!event.archived)
         ids.add(std::to_string(event.id));
       else if (subscription.wants.wants_kind(event))
@@ -192,8 +182,7 @@ std::uint64_t read_expected_events(IEventRepository& store, const ReconcileReque
 // events that were purged or archived, so it may be later than necessary. A purge removes archived events by age, so it
 // has not got past the oldest event in the archive either.
 std::optional<Timestamp> purged_until(IEventRepository& store) {
-  detail::IEventWalk* table = event_walk_of(store);
-  const std::optional<Timestamp> archived = table != nullptr ? table->oldest_archived() : std::nullopt;
+  const std::optional<Timestamp> archived = store.services().oldest_archived();
   const std::optional<Position> gone = notes::kGone.read(store);
   if (!gone) return archived;
   return std::min(gone->time, archived.value_or(gone->time));

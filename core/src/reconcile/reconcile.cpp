@@ -12,9 +12,9 @@
 #include "reconcile/expected.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
-#include "waybill/store_care.hpp"
 
 namespace waybill::reconciling {
 namespace {
@@ -189,10 +189,7 @@ class ReconciliationRun {
   /// Returns whether the store's records show that a purge has reached the period that was asked for.
   bool account_for_purge() {
     Stats stats;
-    if (IStoreMaintenance* maintenance = store_.care(); maintenance == nullptr || !maintenance->read_counters(stats)) {
-      stats = store_.stats({});
-      add_note_with_count(stats.archived, " not compared: this store's archive can't be listed");
-    }
+    store_.services().read_counters(stats);
     result_.purged = stats.purged;
     if (stats.purged == 0) return false;
     const std::optional<Timestamp> until = purged_until(store_);

@@ -73,12 +73,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       delivers_on_other_thread_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
       delivers_on_other_thread_ && options_.on_outcomes};
   for (Route& route : routes_) {
-    // A policy with its own number of attempts needs a store that can raise an event's limit. In a custom store that
-    // can't, events would die after the policy's first few short delays, so five attempts are spread over days instead.
-    if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kFiveAttemptRetryPolicy);
-    outcome_settlers_.emplace_back(
-        route, outcome_settlers_.size(),
-        OutcomeSettler::Dependencies{options_, random_, telemetry, log_, store.holds_retries});
+    outcome_settlers_.emplace_back(route, outcome_settlers_.size(),
+                                   OutcomeSettler::Dependencies{options_, random_, telemetry, log_});
     RouteWindow& window = windows_.emplace_back(route, setting);
     if (route.transport || is_of_subscription) windows_with_transport_.push_back(&window);
     if (route.transport && !is_of_subscription) window.find_sender();

@@ -30,7 +30,7 @@ class Dispatcher {
   /// Without a `store_clock` it serves a subscription: it has one route, and never delivers within
   /// accept_claimed_events(). Throws ConfigError for options that contradict each other.
   Dispatcher(std::vector<Route> routes, RelayOptions options, std::function<double()> random, ITelemetry& telemetry,
-             LogSink log, Clock store_clock = {}, const StoreTraits& store = {.holds_retries = true});
+             LogSink log, Clock store_clock = {}, const StoreTraits& store = {});
   Dispatcher(const Dispatcher&) = delete;
   Dispatcher& operator=(const Dispatcher&) = delete;
 

@@ -180,7 +180,7 @@ void mark_as_announced(StoredOutages& noted, const StoredOutages& announced) {
 
 }  // namespace
 
-StoredOutages edit_outages(IEventQueries& store, const std::function<void(StoredOutages&)>& edit) {
+StoredOutages edit_outages(IEventRepository& store, const std::function<void(StoredOutages&)>& edit) {
   StoredOutages after;
   kOutagesNote.edit(store, [&](StoredOutages& noted) {
     edit(after = noted);
@@ -239,7 +239,7 @@ void set_stored_failure_runs(StoredOutages& outages, const std::string& key, con
 // Returns whether the route may still have a failed event for `unit`, which is one endpoint or the whole destination.
 // Only samples of the backlog, and with `counts_dead` of the dead events, are read. If a whole sample consists of
 // failed events for other destinations, there may be more beyond it, so the answer is true then too.
-bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit, bool counts_dead) {
+bool has_failed_events(IEventRepository& store, const RoutePattern& route, const FailureUnit& unit, bool counts_dead) {
   constexpr std::size_t kSample = 200;
   const auto may_have = [&](const std::vector<Event>& events) {
     std::size_t failed = 0;
@@ -278,7 +278,7 @@ void announce_outages(IEventRepository& store, StoredOutages& outages, const Log
   if (failure) std::rethrow_exception(failure);
 }
 
-std::vector<Outage> paused_destinations(IEventQueries& store) {
+std::vector<Outage> paused_destinations(IEventRepository& store) {
   std::vector<Outage> paused;
   for (const StoredOutage& one : kOutagesNote.read(store))
     if (one.paused && !one.ended_at) paused.push_back(static_cast<const Outage&>(one));
@@ -298,7 +298,7 @@ bool resume_destination(IEventRepository& store, const std::string& key, std::st
   return was_paused;
 }
 
-void forget_destination(IEventQueries& store, const std::string& key) {
+void forget_destination(IEventRepository& store, const std::string& key) {
   (void)edit_outages(store, [&](StoredOutages& noted) {
     if (const StoredOutage* outage = current_outage(noted, key)) erase_outage(noted, outage);
     set_stored_failure_runs(noted, key, {});

@@ -38,7 +38,7 @@ struct StoredOutage : Outage {
 using StoredOutages = std::vector<StoredOutage>;
 
 /// Applies `edit`, again if another process was faster. Writes only if something changed, and returns the new content.
-StoredOutages edit_outages(IEventQueries& store, const std::function<void(StoredOutages&)>& edit);
+StoredOutages edit_outages(IEventRepository& store, const std::function<void(StoredOutages&)>& edit);
 
 /// Returns nullptr if the destination has no outage now.
 [[nodiscard]] StoredOutage* current_outage(StoredOutages& outages, const std::string& key);
@@ -51,7 +51,7 @@ void set_stored_failure_runs(StoredOutages& outages, const std::string& key, con
 /// Returns whether the route may still have a failed event for `unit`, which is one endpoint or the whole destination.
 /// Dead events count only with `counts_dead`. It reads only a sample of the events, and returns true if the sample is
 /// too small to tell. It implements OutageWatch::Destination::has_failed_events.
-[[nodiscard]] bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit,
+[[nodiscard]] bool has_failed_events(IEventRepository& store, const RoutePattern& route, const FailureUnit& unit,
                                      bool counts_dead);
 
 /// Appends the events that `outages` has not announced yet, and records that it did. An event that the table can never

@@ -3,9 +3,7 @@
 // route's gate (its flow control and rate limit), to metrics and to the log.
 //
 // The outcomes come from a window, the buffer of claimed events, whose times are those of a monotonic stopwatch. `zero`
-// is the store's time at which that stopwatch showed 0, so `zero + time` converts them. `holds_retries` says that the
-// store lets the gate limit how many retries a claim takes, and lets a settlement say how many attempts a failure costs
-// (Settlement::charge).
+// is the store's time at which that stopwatch showed 0, so `zero + time` converts them.
 
 #include "relay/outcome_settler.hpp"
 
@@ -89,11 +87,11 @@ void PendingSettlements::release(const Event& event) {
   ++counts.released;
 }
 
-Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries) {
-  const bool waits = options.waits_while_failing && holds_retries;
+Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy) {
+  const bool waits = options.waits_while_failing;
   return {.while_failing = waits,
           .while_suspect = waits && policy.attempts() > flow_constants::kPoisonEventAttempts,
-          .in_proportion = options.probes_in_proportion && holds_retries};
+          .in_proportion = options.probes_in_proportion};
 }
 
 bool is_critical(const RelayOptions& options, std::string_view event_type) {
@@ -207,7 +205,7 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
       settlement.command = Command::fail;
       // The dispatcher may have raised the event's limit of attempts to that of the retry policy, but only in memory.
       // The charge stores that limit along with the cost of this failure.
-      if (dependencies_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
+      if (event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
         settlement.charge = {attempts, event.max_retry_count};
       // A failure without a next time makes the event dead. More than one attempt means all that it had left.
       if (attempts == 1 && !makes_event_dead(event, outcome))
@@ -274,7 +272,7 @@ void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, con
     const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
     std::optional<Duration> wait = flow.uncharged_retry_delay(event, outcome, gate.settings());
     repeats = outcome.never_counts ? flow.repeated_refusals_of(event) : 0;
-    if (is_held_by_gate && dependencies_.holds_retries && event.retry_count < event.max_retry_count) {
+    if (is_held_by_gate && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};
     } else {
       // Either the gate holds no such retries, or recording a failure would cost an attempt or make the event dead. So

@@ -28,9 +28,8 @@ struct PendingSettlements {
   void release(const Event& event);
 };
 
-/// Returns which rules of the flow control these options turn on. They all need `holds_retries`, which says that the
-/// store lets the gate limit the retries in a claim, and can record a failure that costs no attempt (see StoreTraits).
-[[nodiscard]] Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
+/// Returns which rules of the flow control these options turn on.
+[[nodiscard]] Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy);
 
 /// Returns whether events of this type are never cancelled automatically.
 [[nodiscard]] bool is_critical(const RelayOptions& options, std::string_view event_type);
@@ -57,7 +56,6 @@ class OutcomeSettler {
     const std::function<double()>& random;
     ITelemetry& telemetry;
     const LogSink& log;
-    bool holds_retries;  ///< See StoreTraits.
   };
 
   /// The route, and what `setting` refers to, must outlive it. `place` is the route's index.
@@ -65,7 +63,7 @@ class OutcomeSettler {
       : route_(route),
         route_index_(place),
         dependencies_(setting),
-        probing_rules_(probing_rules_for(setting.options, route.retry, setting.holds_retries)) {
+        probing_rules_(probing_rules_for(setting.options, route.retry)) {
     if (route.transport) route.gate->set_probing(probing_rules_);
   }
 

@@ -142,7 +142,7 @@ std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
   return ~crc;
 }
 
-std::vector<PartitionLease::Holder> PartitionLease::holders(IEventQueries& store, std::string_view group,
+std::vector<PartitionLease::Holder> PartitionLease::holders(IEventRepository& store, std::string_view group,
                                                             std::size_t route) {
   const Holdings holdings((notes::kPartitions + group).read(store));
   std::vector<Holder> all;

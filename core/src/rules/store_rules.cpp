@@ -81,7 +81,7 @@ void add_benefits_of_newer_preset(const StoreRules& rules, const StoreTraits& st
 }
 
 /// Returns the store's traits, but counts biz_outbox_event as an existing table if the application has created it.
-StoreTraits traits_for_rules(IEventQueries& store) {
+StoreTraits traits_for_rules(IEventRepository& store) {
   StoreTraits traits = store.store_traits();
   traits.has_existing_table = traits.has_existing_table || notes::kApplicationsOutbox.exists(store);
   return traits;
@@ -199,18 +199,16 @@ void StoreRules::change(const RuleValues& changes, const Rule& stamp, const Stor
   }
 }
 
-StoreRules read_rules(IEventQueries& store) try {
+StoreRules read_rules(IEventRepository& store) try {
   return notes::kRules.read(store);
 } catch (const StorageError& error) {
   if (waiting_helps(error.code())) throw;
   return {};
-} catch (const std::exception&) {
-  return {};  // A store of the user's need not keep notes.
 }
 
 // Unlike read_rules(), this throws if the rules are unreadable or in doubt. Taking them for absent could delete events
 // that a rule keeps.
-StoreRules read_removal_rules(IEventQueries& store) {
+StoreRules read_removal_rules(IEventRepository& store) {
   const auto refuse = [](const std::string& why) {
     throw StorageError(ErrorCode::schema, "no event is purged or archived, because " + why);
   };

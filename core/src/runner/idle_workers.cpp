@@ -12,7 +12,7 @@
 #include <exception>
 #include <utility>
 
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill {
 namespace {
@@ -169,13 +169,13 @@ bool IdleWorkers::watch_store(RelayWorker& worker, const WaitingWorker& sleeper,
 // Works like watch_store(), for a relay that has been idle for a while. An operator's pause need not be noticed soon,
 // since each step checks for commands first.
 bool IdleWorkers::watch_store_at_idle_pace(RelayWorker& worker, SteadyTime until) {
-  IStoreMaintenance& maintenance = *worker.repository->care();
   const bool is_any_held =
       std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->awaits_operator.load(); });
   const Duration command_interval = is_any_held ? options_.poll : kLongestCommandCheckInterval;
   const Duration command_check_in =
       std::max(Duration{0}, commands_checked_at_.load() + command_interval - steady_time());
-  maintenance.doze(std::min({pace().look(), time_until(until), options_.steer ? command_check_in : kMaxWorkerSleep}));
+  worker.repository->services().doze(
+      std::min({pace().look(), time_until(until), options_.steer ? command_check_in : kMaxWorkerSleep}));
   if (stop_deadline_.is_stopping()) return false;
   if (worker.poll_for_work()) return true;
   if (steady_time() >= commands_checked_at_.load() + command_interval) apply_commands(worker);

@@ -17,9 +17,9 @@
 #include "runner/route_worker.hpp"
 #include "runner/runner.hpp"
 #include "runner/unknown_commit_tracker.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/owner.hpp"
-#include "waybill/store_care.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill {
@@ -95,25 +95,23 @@ RelayOptions Runner::options_of_next_worker(std::size_t route) {
 
 // Relays must know of each other only on a table that supports write-once delivery.
 void Runner::register_in_relay_list() {
-  if (!relay_list_entry_ && options_.lists_itself && store_->write_once_table() != nullptr)
+  if (!relay_list_entry_ && options_.lists_itself && store_->services().write_once_table() != nullptr)
     relay_list_entry_ = std::make_unique<RunnerRegistration>(*store_, options_, workers_.front()->routes(), log_);
 }
 
 RunSummary Runner::run() {
   if (workers_.empty()) open();
   register_in_relay_list();
-  // care() is null for a store without maintenance functions. `store_` is null if the worker came from adopt_worker().
-  IStoreMaintenance* const maintenance = heartbeat_store().care();
-  const bool tends_file = store_ && maintenance != nullptr;
-  std::shared_ptr<void> file_watch = tends_file ? maintenance->watch_file() : nullptr;
+  // `store_` is null if the worker came from adopt_worker().
+  detail::StoreServices& services = heartbeat_store().services();
+  std::shared_ptr<void> file_watch = store_ ? services.watch_file() : nullptr;
   if (relay_list_entry_ && relay_list_entry_->must_await_handover())
     await_write_once_handover(Store(open_repository_), relay_list_entry_->registration(), stop_flag_, log_);
 
   stop_deadline_.restart(options_.shutdown_deadline);
   for (const auto& worker : workers_) worker->status.note_step();
   heartbeat_.note_start_of_workers();
-  idle_workers_.start(maintenance != nullptr && maintenance->can_doze() && !is_draining_ ? options_.idle_poll
-                                                                                         : Duration{0});
+  idle_workers_.start(services.is_on_server() && !is_draining_ ? options_.idle_poll : Duration{0});
   for (const auto& worker : workers_) start(*worker);
   const bool have_ended = heartbeat_.run(heartbeat_store(), stop_deadline_, renewals(true));
 
@@ -123,7 +121,7 @@ RunSummary Runner::run() {
   file_watch.reset();
   // If the relay is only ever run as a drain, as from cron, nothing else maintains the store's file. That is done last,
   // so that it delays no delivery.
-  if (tends_file && is_draining_ && !stop_deadline_.is_stopping()) maintenance->tend_file();
+  if (store_ && is_draining_ && !stop_deadline_.is_stopping()) services.tend_file();
   for (const auto& worker : workers_)
     if (worker->ended && worker->thread.joinable()) worker->thread.join();
   const auto has_one_down = [](const auto& worker) { return worker->ended && worker->is_any_down(); };

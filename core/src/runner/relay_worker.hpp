@@ -78,7 +78,7 @@ class RelayWorker {
 
   /// Blocks for up to `longest`, and returns whether the store may have work.
   [[nodiscard]] virtual bool wait_for_work(Duration longest) = 0;
-  /// Asks the store once whether it may have work. It is called after IStoreMaintenance::doze().
+  /// Asks the store once whether it may have work. It is called after StoreServices::doze().
   [[nodiscard]] virtual bool poll_for_work() = 0;
   /// Returns false if the two methods above always return true, because only a step can find out. Their result then
   /// does not count as activity.

@@ -3,7 +3,7 @@
 
 #include "runner/delivery_thread.hpp"
 #include "runner/relay_worker.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill {
 
@@ -38,7 +38,7 @@ class RouteWorker final : public RelayWorker {
   }
 
   bool wait_for_work(Duration longest) override { return repository->wait_for_work(longest); }
-  bool poll_for_work() override { return repository->care()->has_news(); }
+  bool poll_for_work() override { return repository->services().has_news(); }
   [[nodiscard]] bool detects_commits() const noexcept override { return true; }
 
   void request_stop() noexcept override { relay_.request_stop(); }

@@ -7,6 +7,7 @@
 
 #include "admin/late_retention.hpp"
 #include "service/side_connection.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
 
@@ -43,11 +44,9 @@ void check_retention(const Retention& retention, IEventRepository& store) {
   require_consistent(retention);
   const char* setting = "archive-after";
   try {
-    IStoreMaintenance* maintenance = store.care();
-    if (maintenance != nullptr && retention.archive_after)
-      (void)maintenance->count_due(Removal::archive, store.now(), 0);
+    if (retention.archive_after) (void)store.services().count_due(Removal::archive, store.now(), 0);
     setting = "purge-after";
-    if (maintenance != nullptr && retention.purge_after) (void)maintenance->count_due(Removal::purge, store.now(), 0);
+    if (retention.purge_after) (void)store.services().count_due(Removal::purge, store.now(), 0);
   } catch (const StorageError& error) {
     // Other errors of the store are left to the code that runs into them first.
     if (error.code() == ErrorCode::invalid) throw ConfigError(std::string{setting} + ": " + error.what());

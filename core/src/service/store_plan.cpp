@@ -266,7 +266,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
   return routes;
 }
 
-PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventQueries& store)
+PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventRepository& store)
     : rules_(read_rules(store)),
       options_(rules_.all().empty() ? std::nullopt
                                     : std::optional(options_with_rules_applied(rules_, given.options, given.log))),

@@ -58,7 +58,7 @@ struct StorePlan {
 class PlanWithStoreRules {
  public:
   /// The given plan must outlive this one. Throws StorageError.
-  PlanWithStoreRules(const StorePlan& given, IEventQueries& store);
+  PlanWithStoreRules(const StorePlan& given, IEventRepository& store);
   PlanWithStoreRules(const PlanWithStoreRules&) = delete;
   PlanWithStoreRules& operator=(const PlanWithStoreRules&) = delete;
 

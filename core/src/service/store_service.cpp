@@ -20,6 +20,7 @@
 #include "service/address_check.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
 
@@ -56,7 +57,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       plan_with_rules_(given, *store_),
       plan_(plan_with_rules_.plan()),
       traits_(store_->store_traits()),
-      may_write_once_(store_->write_once_table() != nullptr && !plan_.served.routes.empty()),
+      may_write_once_(store_->services().write_once_table() != nullptr && !plan_.served.routes.empty()),
       options_(plan_.runner_options()),
       relay_list_entry_(listed_relay(plan_, options_.relay.claim.owner, may_write_once_ && plan_.options.write_once)),
       write_once_(open_write_once()),
@@ -72,11 +73,12 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   require_url_fields_present(plan_, traits_.fixed_fields);
   subscriptions_ = make_subscription_service(plan_, sampler_, status_thread_, sources_);
   warn_of_clock_skew();
-  if (plan_.options.write_once && runner_ && !write_once_)
+  // A preset can't know that a store of the user's lacks write-once, and that is nothing to warn of.
+  if (plan_.options.write_once && runner_ && !write_once_ && (given.options.write_once || traits_.has_existing_table))
     plan_.log(LogLevel::warning,
               "write-once works on Waybill's own table only; the events of this one are claimed as usual");
   // Only a server's connections are scarce. On SQLite, maintenance keeps its connection while it makes way for writers.
-  const bool is_on_server = store_->care() != nullptr && store_->care()->can_doze();
+  const bool is_on_server = store_->services().is_on_server();
   const std::lock_guard turn(*background_connection_);
   maintenance_.emplace(given.options.maintenance, plan_.served.store, traits_, plan_.log, drain, plan_.rules,
                        given.options.named, is_on_server ? background_connection_ : nullptr);

@@ -106,7 +106,7 @@ bool Worker::apply_definition(const SubscriptionDefinition& definition, Timestam
     gate_ = policy_of(next).make_gate();
     dispatcher_.reset();
     subscription_ = std::move(next);
-    gate_->set_probing(probing_rules_for(context_.options.relay, retry_policy(), true));
+    gate_->set_probing(probing_rules_for(context_.options.relay, retry_policy()));
   } else if (is_reopened) {
     gate_->try_now(now);
   }

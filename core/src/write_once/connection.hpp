@@ -2,6 +2,7 @@
 // The store connection of a write-once relay, which updates each event's row only once, after the delivery.
 
 #include "relay/running.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "write_once/shared.hpp"
 
@@ -87,7 +88,7 @@ class Connection final : public ForwardingRepository {
 
   const WriteOnce write_once_;
   WriteOnce::Shared* const shared_{&write_once_.shared()};
-  IWriteOnceTable& table_{*inner_->write_once_table()};
+  IWriteOnceTable& table_{*inner_->services().write_once_table()};
   UnrecordedWork& active_work_{shared_->active_work};
   /// The default is 0 for a store in a file, where writing the rows costs little more than writing a record.
   const std::size_t max_unwritten_rows_{

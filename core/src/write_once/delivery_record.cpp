@@ -18,6 +18,7 @@
 #include <set>
 
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/write_once.hpp"
 #include "write_once/late_cancels.hpp"
@@ -82,12 +83,12 @@ void save_records(IEventRepository& store, std::span<const DeliveryRecord> recor
   std::vector<IWriteOnceTable::Note> notes;
   notes.reserve(records.size());
   for (const DeliveryRecord& record : records) notes.push_back({name_of(record), record_text(record)});
-  if (notes.size() > 1 && store.write_once_table()->set_notes(notes)) return;
+  if (notes.size() > 1 && store.services().write_once_table()->set_notes(notes)) return;
   for (const auto& [name, text] : notes) store.set_note(name, text);
 }
 
 std::vector<DeliveryRecordName> record_names(IEventRepository& store) {
-  IWriteOnceTable* table = store.write_once_table();
+  IWriteOnceTable* table = store.services().write_once_table();
   std::vector<std::string> notes;
   try {
     if (table != nullptr) notes = table->note_names(notes::kDelivered);
@@ -135,14 +136,14 @@ DeliveryRecord read_record(IEventRepository& store, const DeliveryRecordName& na
 DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRecordName& name) {
   const std::optional<std::string> text = store.note(name.text);
   DeliveryRecord record = parse_record(name, text.value_or(""));
-  if (text && record.empty()) store.write_once_table()->erase_notes({&name.text, 1});
+  if (text && record.empty()) store.services().write_once_table()->erase_notes({&name.text, 1});
   return record;
 }
 
 /// Marks the rows as succeeded. A status of `fenced` means that somebody has changed the row since it was read. If that
 /// was a cancel, the event is added to the list of late cancels, since it has been delivered all the same.
 CompletionResult mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events, bool purge) {
-  std::vector<SettleStatus> statuses = store.write_once_table()->complete(events, purge);
+  std::vector<SettleStatus> statuses = store.services().write_once_table()->complete(events, purge);
   std::vector<Completion> fenced;
   for (std::size_t at = 0; at < events.size(); ++at)
     if (statuses[at] == SettleStatus::fenced) fenced.push_back(events[at]);
@@ -169,7 +170,7 @@ RowWriteResult write_rows_of_records(IEventRepository& store, std::span<const De
     if (left.size() != record->size()) save_records(store, {&left, 1});
     written.locked_records.push_back(std::move(left));
   }
-  if (!ended.empty()) store.write_once_table()->erase_notes(ended);
+  if (!ended.empty()) store.services().write_once_table()->erase_notes(ended);
   return written;
 }
 

@@ -45,7 +45,8 @@ std::string late_cancels_text(const std::vector<LateCancel>& events) {
 constexpr Note<std::vector<LateCancel>> kLateCancelsNote{"late cancels", parse_late_cancels, late_cancels_text};
 
 /// Removes the events with these ids, and then adds `added`.
-void replace_late_cancels(IEventQueries& store, const std::set<std::int64_t>& ids, std::span<const Event> added) try {
+void replace_late_cancels(IEventRepository& store, const std::set<std::int64_t>& ids,
+                          std::span<const Event> added) try {
   kLateCancelsNote.edit(store, [&](std::vector<LateCancel>& events) {
     std::erase_if(events, [&](const LateCancel& one) { return ids.contains(one.first); });
     for (const Event& event : added) events.emplace_back(event.id, fingerprint_of_number(event.event_no));
@@ -57,7 +58,7 @@ void replace_late_cancels(IEventQueries& store, const std::set<std::int64_t>& id
 
 }  // namespace
 
-std::vector<Event> read_cancelled_events(IEventQueries& store, std::span<const std::int64_t> ids) {
+std::vector<Event> read_cancelled_events(IEventRepository& store, std::span<const std::int64_t> ids) {
   std::vector<Event> cancelled;
   EventFilter filter;
   filter.statuses = {Status::cancelled};
@@ -71,7 +72,7 @@ std::vector<Event> read_cancelled_events(IEventQueries& store, std::span<const s
   return cancelled;
 }
 
-void note_late_cancels(IEventQueries& store, std::span<const Completion> events) {
+void note_late_cancels(IEventRepository& store, std::span<const Completion> events) {
   std::map<std::int64_t, std::uint32_t> fingerprints;
   std::vector<std::int64_t> ids;
   for (const Completion& event : events)
@@ -86,17 +87,17 @@ void note_late_cancels(IEventQueries& store, std::span<const Completion> events)
   add_late_cancels(store, cancelled);
 }
 
-void add_late_cancels(IEventQueries& store, std::span<const Event> cancelled) {
+void add_late_cancels(IEventRepository& store, std::span<const Event> cancelled) {
   std::set<std::int64_t> ids;
   for (const Event& event : cancelled) ids.insert(event.id);
   if (!ids.empty()) replace_late_cancels(store, ids, cancelled);
 }
 
-void forget_late_cancels(IEventQueries& store, std::span<const std::int64_t> ids) {
+void forget_late_cancels(IEventRepository& store, std::span<const std::int64_t> ids) {
   replace_late_cancels(store, {ids.begin(), ids.end()}, {});
 }
 
-LateCancels::LateCancels(IEventQueries& store) {
+LateCancels::LateCancels(IEventRepository& store) {
   const std::vector<LateCancel> events = kLateCancelsNote.read(store);
   ids_and_fingerprints_.insert(events.begin(), events.end());
 }

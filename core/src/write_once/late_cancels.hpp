@@ -18,16 +18,16 @@ namespace waybill::write_once {
 inline constexpr Duration kCancelNoticedWithin = kMaxWaitInWindow + std::chrono::milliseconds{1250};
 
 /// Returns those of the events with these ids that are cancelled, without their payloads.
-[[nodiscard]] std::vector<Event> read_cancelled_events(IEventQueries& store, std::span<const std::int64_t> ids);
+[[nodiscard]] std::vector<Event> read_cancelled_events(IEventRepository& store, std::span<const std::int64_t> ids);
 /// Takes events whose deliveries have begun, and lists as late cancels those whose rows are now cancelled.
-void note_late_cancels(IEventQueries& store, std::span<const Completion> events);
-void add_late_cancels(IEventQueries& store, std::span<const Event> cancelled);
-void forget_late_cancels(IEventQueries& store, std::span<const std::int64_t> ids);
+void note_late_cancels(IEventRepository& store, std::span<const Completion> events);
+void add_late_cancels(IEventRepository& store, std::span<const Event> cancelled);
+void forget_late_cancels(IEventRepository& store, std::span<const std::int64_t> ids);
 
 /// A snapshot of the list of late cancels, read from the store at construction.
 class LateCancels {
  public:
-  explicit LateCancels(IEventQueries& store);
+  explicit LateCancels(IEventRepository& store);
 
   [[nodiscard]] bool has(const Event& event) const;
   [[nodiscard]] bool has_id(std::int64_t id) const;

@@ -15,6 +15,7 @@
 
 #include "relay/running.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/endpoint.hpp"
 
 namespace waybill::write_once {
@@ -260,7 +261,7 @@ class NewEventQueue::QueuePass {
 //    again: at once if a new list is affordable, and otherwise after a wait.
 ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
                                    const UnrecordedWork& active_work, Timestamp now) {
-  IWriteOnceTable& table = *store.write_once_table();
+  IWriteOnceTable& table = *store.services().write_once_table();
   if (std::exchange(partitions_, listed) != listed) discard_list();
   ChosenEvents choice;
   const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
@@ -299,7 +300,7 @@ ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& 
 // Returns whether an event that could be taken waits behind the skipped ones. One aggregate's backlog may be long and
 // yet move steadily. Usual claims would get past it, but they are worth their second write only if something waits
 // there. The search reads each row once, without its payload, and keeps nothing of it.
-bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now) {
+bool NewEventQueue::finds_event_behind_skipped(IEventRepository& store, QueuePass& queue_pass, Timestamp now) {
   if (std::chrono::abs(now - searched_at_) < kHiddenEventSearchInterval) return false;
   searched_at_ = now;
   searched_up_to_id_ = std::max(searched_up_to_id_, queue_pass.last_skipped_id());

@@ -151,7 +151,7 @@ class NewEventQueue {
   [[nodiscard]] NewEvents read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now);
   void refresh_list(IWriteOnceTable& table, const ClaimRequest& request, const UnrecordedWork& active_work,
                     Timestamp now);
-  [[nodiscard]] bool finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now);
+  [[nodiscard]] bool finds_event_behind_skipped(IEventRepository& store, QueuePass& queue_pass, Timestamp now);
   void add_blocker(std::uint64_t aggregate, std::int64_t id);
 
   std::deque<Entry> entries_;

@@ -3,6 +3,7 @@
 
 #include "waybill/write_once.hpp"
 
+#include "waybill/detail/store_services.hpp"
 #include "waybill/owner.hpp"
 #include "write_once/connection.hpp"
 
@@ -15,7 +16,7 @@ WriteOnce::WriteOnce(WriteOnceOptions options) {
 }
 
 std::unique_ptr<IEventRepository> WriteOnce::wrap(std::unique_ptr<IEventRepository> store) const {
-  if (store->write_once_table() == nullptr) return store;
+  if (store->services().write_once_table() == nullptr) return store;
   return std::make_unique<write_once::Connection>(std::move(store), *this);
 }
 

@@ -19,9 +19,9 @@ FLOW = "core/src/relay/flow_control.cpp"
 LIMITS = "core/src/relay/flow_limits.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
-SELECTION = "backends/src/memory/memory_selection.hpp"
+SELECTION = "core/include/waybill/detail/claim_selection.hpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
-FILTER = "backends/src/memory/memory_filter.hpp"
+LOGIC = "core/src/store/store_logic.cpp"
 STATEMENT = "backends/src/common/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
 PASSES = "backends/src/common/claim/claim_passes.cpp"
@@ -122,13 +122,13 @@ MUTANTS = [
            [("backends/src/sqlite/sqlite_writer.cpp", "if (look_into_archive", "if (!MUTANT && look_into_archive")],
            seed=211),
     Mutant("an exchange claims before it settles", "missed", "memory sqlite",
-           [("core/src/event_repository.cpp", "result.settled = settle(settlements);",
+           [("core/src/store/event_repository.cpp", "result.settled = settle(settlements);",
              "if (MUTANT) result.claimed = claim(request);\n  result.settled = settle(settlements);\n  if (!MUTANT)"),
             (SQLITE, "both.settled = settle_in_transaction(store, settlements, rows);",
              "if (MUTANT) both.claimed = claim_in_transaction(store, request);\n"
              "      both.settled = settle_in_transaction(store, settlements, rows);\n      if (!MUTANT)")]),
     Mutant("purge removes failed events", "lost operator", "memory sqlite",
-           [(FILTER, "return is_final(event.publish_status) &&",
+           [(LOGIC, "return is_final(event.publish_status) &&",
              "return (is_final(event.publish_status) || (MUTANT && event.publish_status == Status::failed)) &&")],
            [("(+publish_status = 2 OR +publish_status = 4)", "+publish_status >= 2")]),
     Mutant("archive loses cancelled events", "lost", "sqlite", [],
@@ -270,7 +270,9 @@ def check_sql(statements):
 def main(source, out, paths):
     check_sql([path.read_text() for path in (source / "sql/sqlite/queries").glob("*.sql")])
     for path, text in mutated({path: (source / path).read_text() for path in paths}).items():
-        (out / pathlib.Path(path).name).write_text('#include "simulation/mutants/switch.hpp"\n' + text)
+        copy = out / (path.partition("/include/")[2] or pathlib.Path(path).name)  # A public header keeps its path.
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_text('#include "simulation/mutants/switch.hpp"\n' + text)
     with open(out / "mutants.inc", "w") as listing:
         for mutant in MUTANTS:
             edits = ", ".join("{" + quoted(text) + ", " + quoted(wrong) + "}" for text, wrong in mutant.sql)

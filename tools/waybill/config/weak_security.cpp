@@ -91,7 +91,7 @@ std::vector<Finding> find_security_weaknesses(std::string_view text) {
   return found.findings;
 }
 
-std::vector<Finding> find_security_weaknesses(const CommonOptions& common, IEventQueries& store) {
+std::vector<Finding> find_security_weaknesses(const CommonOptions& common, IEventRepository& store) {
   std::vector<Finding> all;
   const auto look_at = [&](const std::string& url) {
     for (Finding& finding : find_security_weaknesses(url))

@@ -8,7 +8,7 @@
 #include "waybill/finding.hpp"
 
 namespace waybill {
-class IEventQueries;
+class IEventRepository;
 }
 
 namespace waybill::cli {
@@ -20,6 +20,6 @@ struct CommonOptions;
 
 /// The same for each route, source and subscription of the configuration, and for the routes that relays have noted in
 /// the store, as far as those show their options. Throws StorageError.
-[[nodiscard]] std::vector<Finding> find_security_weaknesses(const CommonOptions& common, IEventQueries& store);
+[[nodiscard]] std::vector<Finding> find_security_weaknesses(const CommonOptions& common, IEventRepository& store);
 
 }  // namespace waybill::cli

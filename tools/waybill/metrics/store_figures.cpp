@@ -15,6 +15,7 @@
 #include "metrics/service_metrics.hpp"
 #include "metrics/subscription_figures.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::server {
@@ -229,7 +230,9 @@ void StoreFigures::load_saved_figures() {
   } catch (const Json::exception&) {
     return;  // Another version has written the note.
   }
-  if (Stats file; !file_.path.empty() && store_->care() != nullptr && store_->care()->read_counters(file)) {
+  if (!file_.path.empty()) {
+    Stats file;
+    store_->services().read_counters(file);
     counts.stats.dropped_by_class = std::move(file.dropped_by_class);
     counts.stats.salvages = std::move(file.salvages);
   }

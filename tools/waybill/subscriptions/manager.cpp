@@ -32,7 +32,7 @@ std::string generate_secret() {
   });
 }
 
-void require_address_valid_for_store(const TransportRegistry& transports, const IEventQueries& store,
+void require_address_valid_for_store(const TransportRegistry& transports, const IEventRepository& store,
                                      const std::string& to) {
   detail::require_address("to: this address", store.store_traits().fixed_fields,
                           [&](const Event& event) { transports.check_address(to, event); });

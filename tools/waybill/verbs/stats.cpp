@@ -52,7 +52,7 @@ struct StatsOptions {
 };
 
 /// Returns the routes of --to or --config, with what the last relay has recorded of their destinations.
-std::vector<RouteState> routes_to_count(const StatsOptions& options, const Session& session, IEventQueries& store) {
+std::vector<RouteState> routes_to_count(const StatsOptions& options, const Session& session, IEventRepository& store) {
   std::vector<RouteState> chosen = states_of(effective_routes(options.to, session));
   if (chosen.empty()) return chosen;
   const std::vector<RouteState> saved = saved_routes(store).value_or(std::vector<RouteState>{});

@@ -16,7 +16,7 @@
 #include "subscriptions/report.hpp"
 #include "verb.hpp"
 #include "waybill/detail/removal_rules.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -52,16 +52,15 @@ struct MaintenanceVerb {
   const char* verb;
   const char* past_participle;
   Removal removal;
-  std::size_t (IEventUpkeep::*remove_batch)(Timestamp before, std::size_t limit);
+  std::size_t (IEventRepository::*remove_batch)(Timestamp before, std::size_t limit);
 };
 
-constexpr MaintenanceVerb kArchive{"archive", "archived", Removal::archive, &IEventUpkeep::archive};
-constexpr MaintenanceVerb kPurge{"purge", "purged", Removal::purge, &IEventUpkeep::purge};
+constexpr MaintenanceVerb kArchive{"archive", "archived", Removal::archive, &IEventRepository::archive};
+constexpr MaintenanceVerb kPurge{"purge", "purged", Removal::purge, &IEventRepository::purge};
 
-int print_dry_run_count(const MaintenanceVerb& upkeep, IStoreMaintenance* care, Timestamp before,
+int print_dry_run_count(const MaintenanceVerb& upkeep, IEventRepository& store, Timestamp before,
                         const Session& session) {
-  if (care == nullptr) throw ConfigError("--dry-run needs a SQLite, MySQL or PostgreSQL store");
-  const std::size_t count = care->count_due(upkeep.removal, before, SIZE_MAX);
+  const std::size_t count = store.services().count_due(upkeep.removal, before, SIZE_MAX);
   if (session.common.json)
     print_line(object_text({{upkeep.past_participle, count}, {"before", before}, {"dry_run", true}}));
   else
@@ -91,7 +90,7 @@ int run(const MaintenanceVerb& upkeep, const MaintenanceVerbOptions& options, co
   if (!overridden.empty())
     session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.past_participle +
                                          " that the store's rule " + overridden + " would keep");
-  if (options.dry_run) return print_dry_run_count(upkeep, repository->care(), before, session);
+  if (options.dry_run) return print_dry_run_count(upkeep, *repository, before, session);
   std::optional<std::size_t> expired;
   if constexpr (kWithSubscriptions) expired = expire_deliveries(*repository);
   const bool progress = ::isatty(STDERR_FILENO) == 1 && !session.common.quiet;

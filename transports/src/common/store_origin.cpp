@@ -13,23 +13,9 @@
 #include "waybill/transports/store_origin.hpp"
 
 namespace waybill {
-namespace {
-
-/// Stores a new random origin. If several relays do this at once, the first one wins.
-void create_random_origin(IEventRepository& store) {
-  const std::string name = detail::random_hex(16);
-  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return notes::kOrigin.add(*shared, name);
-  static std::mutex workers;
-  const std::lock_guard lock(workers);
-  // The lock serializes only this process's threads. A shared store behind a decorator fails the cast above and comes
-  // here too, so add() also writes only if the note is still empty.
-  if (!notes::kOrigin.exists(store)) notes::kOrigin.add(store, name);
-}
-
-}  // namespace
 
 std::string store_origin(IEventRepository& store) {
-  if (!notes::kOrigin.exists(store)) create_random_origin(store);
+  if (!notes::kOrigin.exists(store)) notes::kOrigin.add(store, detail::random_hex(16));
   const std::string name = notes::kOrigin.read(store);
   return is_origin(name) ? name : "";
 }

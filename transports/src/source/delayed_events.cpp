@@ -173,14 +173,12 @@ void DelayedEventSyncer::apply_row_changes(const Events& events, const LookUpRow
 
 /// Sets the events' due time, or cancels them if `due` is nullopt.
 void DelayedEventSyncer::reschedule_or_cancel(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
-  const bool takes_ids = store_.consuming() != nullptr || store_.store_traits().is_in_memory;
   for (std::span rest(events); !rest.empty();) {
-    const auto part = rest.first(takes_ids ? std::min(kPendingEventsPerPage, rest.size()) : 1);
+    const auto part = rest.first(std::min(kPendingEventsPerPage, rest.size()));
     EventFilter filter;
     filter.statuses = {Status::pending};
     filter.ids.emplace();
     for (const Event* event : part) filter.ids->push_back(event->id);
-    if (!takes_ids) filter.event_no = part.front()->event_no;
     (void)(due ? store_.set_due_time(filter, *due, part.size())
                : store_.cancel(filter, "its row was cancelled, finished or deleted before it was sent", part.size()));
     rest = rest.subspan(part.size());

@@ -18,6 +18,7 @@
 #include "source/log_rows.hpp"
 #include "source/source_health.hpp"
 #include "waybill/detail/log_advice.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/owner.hpp"
 
 namespace waybill::input {
@@ -44,7 +45,7 @@ struct ScopedFlag {
 }  // namespace
 
 LogFeed new_reader_identity(IEventRepository& store, std::string origin) {
-  if (store.consuming() == nullptr) return {unique_owner()};
+  if (!store.services().is_durable()) return {unique_owner()};
   return {unique_owner(), std::move(origin), store.store_traits().file};
 }
 

@@ -6,6 +6,7 @@
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/store_origin.hpp"
@@ -50,8 +51,8 @@ SourceDescriptor describe_log_source(std::shared_ptr<const IChangeLog> log) {
 /// Implements --adopt and --seek: starts a reader with that request, and saves the position at which it arrives.
 void set_position(const IChangeLog& log, const SourceContext& context, bool adopts, const std::string& place) {
   const std::unique_ptr<IEventRepository> store = context.store.connect();
-  // Only a store that survives a crash has consuming(), and only such a store keeps the position itself.
-  const bool is_durable = store->consuming() != nullptr;
+  // Only a store that survives a crash keeps the position itself.
+  const bool is_durable = store->services().is_durable();
   const std::string& source = log.settings().name;
   LogFeed feed = new_reader_identity(*store, store_origin(*store));
   feed.adopts = adopts;
@@ -81,12 +82,12 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
   Source open = input::make_source(input::describe_log_source(std::move(log)), std::move(options));
   const auto open_in_store = [origin, keeps_rows_a_while, open = std::move(open)](const SourceContext& context) {
     const std::unique_ptr<IEventRepository> store = context.store.connect();
-    if (store->consuming() == nullptr && keeps_rows_a_while)
+    if (!store->services().is_durable() && keeps_rows_a_while)
       throw ConfigError("delete_after: a store in memory forgets what it has delivered; write 0s, or use sqlite:FILE");
     // A store in memory gets its origin, the name by which receivers know it, from the URL. With a new origin at each
     // start, a receiver would take the repetitions after a crash for new events. kRefilled notes that the store is
     // filled anew at each start.
-    if (store->consuming() == nullptr) {
+    if (!store->services().is_durable()) {
       notes::kOrigin.add(*store, origin);
       notes::kRefilled.add(*store, "yes");
     }

@@ -18,6 +18,7 @@
 #include "source/unreadable.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
 #include "waybill/origin.hpp"
@@ -41,7 +42,6 @@ MessageSink::MessageSink(const SourceDescriptor& kind, const BrokerSourceOptions
       log_(context.log),
       store_(context.store.connect()),
       undecorated_store_(*store_),
-      durable_store_(store_->consuming()),
       limits_(store_->store_traits().limits),
       run_id_(detail::random_hex(24)) {
   if (!is_durable() && (!kind.position_waits_for_delivery || !options.inbox.empty()))
@@ -52,7 +52,8 @@ MessageSink::MessageSink(const SourceDescriptor& kind, const BrokerSourceOptions
 
 std::size_t MessageSink::remaining_event_capacity(std::size_t payload_bytes) const {
   std::size_t count = SIZE_MAX;
-  if (options_.inbox.empty() && is_durable()) retry_store_call([&] { count = durable_store_->room(payload_bytes); });
+  if (options_.inbox.empty() && is_durable())
+    retry_store_call([&] { count = undecorated_store_.services().room(payload_bytes); });
   return count;
 }
 
@@ -168,7 +169,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
         number = fitted(number + row_origins_[at].table_epoch);
     });
     bool seen = false;
-    retry_store_call([&] { seen = durable_store_->is_consumed(options_.inbox, number); });
+    retry_store_call([&] { seen = undecorated_store_.services().is_consumed(options_.inbox, number); });
     if (seen || !new_numbers.insert(number).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
@@ -177,7 +178,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
   if (auto whole = detail::with_long_texts(passed)) passed = *std::move(whole);
   if (!passed.empty()) options_.on_new(passed);
   const std::vector<std::string> numbers(new_numbers.begin(), new_numbers.end());
-  if (!numbers.empty()) retry_store_call([&] { durable_store_->mark_consumed(options_.inbox, numbers); });
+  if (!numbers.empty()) retry_store_call([&] { undecorated_store_.services().mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
   counts_.repeated += events().size() - numbers.size();
 }
@@ -214,7 +215,8 @@ void MessageSink::store_refused_as_dead(std::size_t end) {
   log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + descriptor_.unreadable_message_hint);
   const auto write = [&](std::size_t first, std::size_t count) {
     if (is_durable())
-      durable_store_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
+      undecorated_store_.services().append_dead(std::span(dead).subspan(first, count),
+                                                std::span(reasons).subspan(first, count));
     else
       store_blocking_placeholders(std::span(dead).subspan(first, count));
     stored_messages_ = message_of[first + count];

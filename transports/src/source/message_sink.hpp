@@ -14,7 +14,7 @@
 #include "source/log_rows.hpp"
 #include "source/row_event_number_assigner.hpp"
 #include "source/source_kind.hpp"
-#include "waybill/consuming_store.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::input {
 
@@ -36,7 +36,7 @@ class MessageSink {
   [[nodiscard]] const std::string& source() const noexcept { return descriptor_.name; }
   /// Returns false for a store that may lose its data. A message that gives no event is then only logged and counted
   /// as dead.
-  [[nodiscard]] bool is_durable() const noexcept { return durable_store_ != nullptr; }
+  [[nodiscard]] bool is_durable() const noexcept { return undecorated_store_.services().is_durable(); }
   /// Returns the store's connection without its decorators.
   [[nodiscard]] IEventRepository& undecorated_store() const noexcept { return undecorated_store_; }
   /// Returns about how many more events of that size can be taken.
@@ -102,8 +102,6 @@ class MessageSink {
   const LogSink log_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& undecorated_store_;
-  /// It comes from undecorated_store_, and is null unless that store is durable.
-  IConsumingStore* const durable_store_;
   const Limits limits_;
   SourceStatus counts_;
   std::function<void(std::int64_t)> on_inserted_;

@@ -15,6 +15,7 @@
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/origin.hpp"
 
@@ -61,14 +62,6 @@ std::array<std::string, 2> fallback_event_numbers(const NewEvent& event, const s
   const std::uint64_t hash = detail::fnv1a(content);
   return {prefix + detail::hex_digits(detail::fnv1a(table_of_epoch(home), hash)),
           prefix + detail::hex_digits(detail::fnv1a(home + event.event_headers.value_or(""), hash))};
-}
-
-std::vector<Event> find_events_by_number(IEventRepository& store, std::span<const std::string> numbers) {
-  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->find_all(numbers);
-  std::vector<Event> found;
-  for (const std::string& number : numbers)
-    if (std::optional<Event> event = store.find(number)) found.push_back(*std::move(event));
-  return found;
 }
 
 }  // namespace
@@ -119,7 +112,7 @@ std::vector<bool> RowEventNumberAssigner::assign(detail::CheckedBatch& batch, st
   std::deque<Event> stored;
   std::unordered_map<std::string, EventNumberOwner> holders(events.size());
   const auto look_up = [&](std::span<const std::string> some) {
-    for (Event& found : find_events_by_number(store_, some)) {
+    for (Event& found : store_.services().find_all(some)) {
       const Event& event = stored.emplace_back(std::move(found));
       holders.try_emplace(event.event_no, EventNumberOwner{&event, table_epoch_of(event)});
     }

@@ -12,6 +12,7 @@
 #include "source/log_rows.hpp"
 #include "source/message_sink.hpp"
 #include "source/unreadable.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 
 namespace waybill::input {
@@ -114,7 +115,7 @@ bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string
   retry_store_call([&] {
     const auto lock = event_number_assigner().lock();
     event_number_assigner().assign(alone, 0, {&origin, 1});
-    durable_store_->append_dead(alone.events(), {&reason, 1});
+    undecorated_store_.services().append_dead(alone.events(), {&reason, 1});
     stored = undecorated_store_.find(event.event_no);
   });
   if (!stored || !content_difference(*stored, event).empty()) return false;

@@ -73,7 +73,7 @@ std::string member_text(const JsonFields& fields, std::string_view name) {
 JsonFields all_fields(std::string_view object) { return json_fields(object, SIZE_MAX); }
 
 /// Returns the whole text, or "" when a part is missing.
-std::string reassembled_message_json(const Event& first, IEventQueries& store) {
+std::string reassembled_message_json(const Event& first, IEventRepository& store) {
   const std::string parts = member_text(all_fields(first.event_payload), "parts");
   std::string whole;
   for (std::size_t part = 1;; ++part) {
@@ -114,7 +114,7 @@ std::vector<NewEvent> dead_events_holding_message(const brokers::Message& messag
   return events;
 }
 
-std::optional<RestoredMessage> restore_dead_message(const Event& event, IEventQueries& store) {
+std::optional<RestoredMessage> restore_dead_message(const Event& event, IEventRepository& store) {
   const std::string part = member_text(all_fields(event.event_payload), "part");
   if (!part.empty() && part != "1") return std::nullopt;
   const std::string whole = part.empty() ? event.event_payload : reassembled_message_json(event, store);

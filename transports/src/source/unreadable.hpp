@@ -28,6 +28,6 @@ struct RestoredMessage {
 };
 
 /// Returns the message that this event holds or begins, or nullopt if it is a later part or something is missing.
-[[nodiscard]] std::optional<RestoredMessage> restore_dead_message(const Event& event, IEventQueries& store);
+[[nodiscard]] std::optional<RestoredMessage> restore_dead_message(const Event& event, IEventRepository& store);
 
 }  // namespace waybill::input

@@ -6,6 +6,7 @@
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/error.hpp"
@@ -74,7 +75,7 @@ void require_replayable(const ZmqPubOptions& options) {
 
 std::optional<Position> next_position(const ZmqPubOptions& options) try {
   const std::unique_ptr<IEventRepository> store = options.open_store();
-  IWriteOnceTable* table = store->write_once_table();
+  IWriteOnceTable* table = store->services().write_once_table();
   const Timestamp now = store->now();
   const Timestamp last = table == nullptr ? now : table->last_position().value_or(now);
   return Position{now < last ? last + Duration{1} : now, 0};  // Positions rise while the clock is behind.

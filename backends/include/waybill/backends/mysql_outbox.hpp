@@ -49,7 +49,7 @@ class MysqlOutbox {
 
   /// A duplicate or a conflict leaves the transaction as it was, and so does a failure but for the one below (by
   /// SAVEPOINT waybill_append). Throws StorageError `invalid` when no transaction is open: an event without its data is
-  /// what an outbox is to prevent. Throws InvalidEvent as IDeliveryStore::append.
+  /// what an outbox is to prevent. Throws InvalidEvent as IEventRepository::append.
   ///
   /// After a deadlock (`busy`) the server has rolled the whole transaction back, and what is written next would be
   /// committed without what came before. So every further append is refused until rolled_back() is called. The same

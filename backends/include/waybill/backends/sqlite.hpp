@@ -114,8 +114,8 @@ class SqliteOutbox {
   SqliteOutbox& operator=(SqliteOutbox&&) noexcept;
 
   /// Throws StorageError `invalid` when no transaction is open: an event without its data is what an outbox is to
-  /// prevent. Throws InvalidEvent, `full`, `busy` as IDeliveryStore::append, and then leaves the outbox as it was. The
-  /// exception is a call made while another statement of the connection is writing: after that one has thrown, roll
+  /// prevent. Throws InvalidEvent, `full`, `busy` as IEventRepository::append, and then leaves the outbox as it was.
+  /// The exception is a call made while another statement of the connection is writing: after that one has thrown, roll
   /// back.
   [[nodiscard]] AppendResult append(const NewEvent& event);
   [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);

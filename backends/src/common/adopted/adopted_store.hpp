@@ -7,7 +7,7 @@
 #include "common/adopted/adopted_copies.hpp"
 #include "common/adopted/adopted_table.hpp"
 #include "common/table.hpp"
-#include "common/times/ages.hpp"
+#include "waybill/detail/ages.hpp"
 #include "waybill/detail/pacer.hpp"
 
 namespace waybill::backends {

@@ -15,7 +15,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/claim/mixed_delays.hpp"
+#include "waybill/detail/claim_selection.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 

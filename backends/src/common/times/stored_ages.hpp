@@ -2,9 +2,9 @@
 // Applies WrongTimesLog (ages.hpp) to the finished events of an SQL store.
 
 #include "common/open_store.hpp"
-#include "common/times/ages.hpp"
 #include "common/upkeep/removal_scope.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/ages.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::backends {
 

@@ -2,7 +2,7 @@
 // Reads and restarts the leases and retry times of an SQL store, for ClockWatch (clock_watch.hpp).
 
 #include "common/open_store.hpp"
-#include "common/times/clock_watch.hpp"
+#include "waybill/detail/clock_watch.hpp"
 
 namespace waybill::backends {
 

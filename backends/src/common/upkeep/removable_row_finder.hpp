@@ -8,7 +8,7 @@
 #include "common/upkeep/note_words.hpp"
 #include "common/upkeep/removal_scope.hpp"
 #include "common/upkeep/reread_rest.hpp"
-#include "waybill/store_care.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::backends {
 
@@ -38,7 +38,7 @@ class RemovableRowFinder {
   /// of the walk. Begins a new walk if `removal` or `before` differs from the last call.
   [[nodiscard]] std::size_t remove_next_batch(Removal removal, Timestamp before, std::size_t limit,
                                               const RemoveBatch& remove);
-  /// Implements IOverdueRows::sample_overdue(). It overwrites the state of a walk, so use a separate object for it.
+  /// Implements StoreServices::sample_overdue(). It overwrites the state of a walk, so use a separate object for it.
   [[nodiscard]] std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows);
 
  private:

@@ -106,7 +106,7 @@ class DropRisk {
   std::int64_t last_id_{0};
 };
 
-/// As IConsumingStore::room(). Call it within a transaction.
+/// As StoreServices::room(). Call it within a transaction.
 [[nodiscard]] std::size_t event_capacity_left(Statements& statements, const Bounds& bounds,
                                               std::uint64_t payload_bytes);
 

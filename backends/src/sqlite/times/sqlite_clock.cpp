@@ -13,7 +13,7 @@ class SqliteWaitRows final : public backends::StoredWaits {
 
   Timestamp now() override { return store_.now(); }
 
-  std::size_t restart(std::span<const backends::StoredWait> restarts) override {
+  std::size_t restart(std::span<const StoredWait> restarts) override {
     std::size_t count = 0;
     const auto step = [&](std::size_t most) { count += StoredWaits::restart(restarts.first(most)); };
     while (!restarts.empty()) restarts = restarts.subspan(store_.fitting(restarts.size(), nullptr, step));
@@ -34,7 +34,7 @@ class SqliteWaitRows final : public backends::StoredWaits {
                              {{"index", index}, {"status", number}, {"end", lease ? "lock_until" : "next_retry_time"}});
   }
 
-  Statement& bind_resume_position(Statement& query, const backends::WaitIndexPosition& below) override {
+  Statement& bind_resume_position(Statement& query, const WaitIndexPosition& below) override {
     return query.add(below.ends_at, below.id);
   }
 
@@ -43,6 +43,6 @@ class SqliteWaitRows final : public backends::StoredWaits {
 
 }  // namespace
 
-std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<SqliteWaitRows>(store); }
+std::unique_ptr<WaitRows> waits_of(Store& store) { return std::make_unique<SqliteWaitRows>(store); }
 
 }  // namespace waybill::sqlite

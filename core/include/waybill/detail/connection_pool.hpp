@@ -11,18 +11,7 @@
 
 namespace waybill::detail {
 
-/// The IStoreCare of a store on a server implements this too.
-class IServerConnection {
- public:
-  virtual ~IServerConnection() = default;
-  /// Has the server roll back a transaction in which this process is silent for a lease. Throws StorageError.
-  virtual void limit_transactions(Duration lease) = 0;
-  /// Closes this repository's connection and uses `other` from now on, which another repository of the same store has
-  /// returned. With nullptr it keeps its own. Returns the one that it uses.
-  [[nodiscard]] virtual std::shared_ptr<void> share_connection(std::shared_ptr<void> other) = 0;
-};
-
-/// Calls limit_transactions() if the store is on a server, and returns the store. Without that limit, a relay that
+/// Calls StoreServices::limit_transactions(), and returns the store. Without that limit, a relay that
 /// freezes in a transaction would keep its locks, and no other could take over when its lease has run out.
 [[nodiscard]] std::unique_ptr<IEventRepository> with_limited_transactions(std::unique_ptr<IEventRepository> store,
                                                                           Duration lease);

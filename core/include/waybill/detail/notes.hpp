@@ -3,8 +3,8 @@
 // of entries. One with a complex type is declared next to its parser, and has its name here only if others need that.
 //
 // Names and formats are stored, so they must never change. A name that ends with a blank is a prefix, and its comment
-// starts with "+" and what follows the prefix. On a table other than biz_outbox_event, IEventQueries::note() adds " of
-// TABLE". Times are microseconds since 1970, except that TIME stands for RFC 3339.
+// starts with "+" and what follows the prefix. On a table other than biz_outbox_event, IEventRepository::note() adds "
+// of TABLE". Times are microseconds since 1970, except that TIME stands for RFC 3339.
 //
 // Each comment gives the format of the text, who writes it ("by ..."), and what happens if the note is lost ("Lost:").
 //
@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "waybill/detail/text.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/rules.hpp"
 #include "waybill/subscription_tables.hpp"
@@ -22,7 +23,7 @@
 namespace waybill {
 
 /// Binds the name of a note to its type; a text needs no functions. A `store` is anything with note() and the other
-/// methods of IEventQueries that the call needs, and its errors pass through.
+/// methods of IEventRepository that the call needs, and its errors pass through.
 template <class T, class Name = std::string_view>
 struct Note {
   static T from_text(std::string_view text) { return T(text); }
@@ -44,7 +45,7 @@ struct Note {
     return text ? std::optional<T>(parse(*text)) : std::nullopt;
   }
   void write(auto& store, const T& value) const { store.set_note(name, format(value)); }
-  /// Writes the note unless it exists. IEventQueries has no add_note(), so there an empty note is replaced too.
+  /// Writes the note unless it exists. IEventRepository has no add_note(), so there an empty note is replaced too.
   void add(auto& store, const T& value) const {
     if constexpr (requires { store.add_note(name, ""); })
       store.add_note(name, format(value));
@@ -104,6 +105,10 @@ inline constexpr Note<std::string> kTimeZone{"time zone"};
 /// replay does not learn what it has missed.
 inline constexpr Note<std::optional<Position>> kGone{"gone", parse_position,
                                                      [](const auto& last) { return to_string(last.value()); }};
+/// A number, by purge() in a store of the user's. Lost: `stats` counts fewer purged events.
+inline constexpr Note<std::uint64_t> kPurgedCount{
+    "purged events", [](std::string_view text) { return detail::parse_number<std::uint64_t>(text).value_or(0); },
+    [](const auto& count) { return std::to_string(count); }};
 /// "yes", by the first replay. Lost: until the next replay, positions go back with the clock.
 inline constexpr Note<std::string> kReplayed{"replayed"};
 /// + a hash of the endpoint. The epochs of `zmq+pub`, by its publisher. Lost: subscribers of earlier epochs can't be

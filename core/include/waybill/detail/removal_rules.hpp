@@ -13,7 +13,7 @@ namespace waybill {
 /// Unlike read_rules(), this never treats a failure to read as "no rules". Throws StorageError if the account may not
 /// read them, if this release can't tell what they say of retention, or if a preset would purge the application's
 /// table.
-[[nodiscard]] StoreRules read_removal_rules(IEventQueries& store);
+[[nodiscard]] StoreRules read_removal_rules(IEventRepository& store);
 
 /// Returns the retention of a process on a store with these rules. For `named`, see ServiceOptions::named.
 [[nodiscard]] Retention retention_by(const StoreRules& rules, Retention own, std::span<const std::string> named,

@@ -18,7 +18,7 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
 /// Describes the pause of a destination that stays down.
 [[nodiscard]] Pause pause_of(const Outage& outage);
 /// Sets RouteState::paused. An operator's pause hides Waybill's own.
-void add_pauses(IEventQueries& store, std::vector<RouteState>& routes);
+void add_pauses(IEventRepository& store, std::vector<RouteState>& routes);
 /// Returns a text like `paused by alice since 2026-11-30 17:38:00: maintenance`.
 [[nodiscard]] std::string pause_text(const Pause& pause);
 

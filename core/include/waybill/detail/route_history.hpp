@@ -44,9 +44,9 @@ struct HistoryScale {
 inline constexpr HistoryScale kByMinute{"minute", std::chrono::minutes{1}, 360, notes::kMinutes};
 inline constexpr HistoryScale kByHour{"hour", std::chrono::hours{1}, 48, notes::kHours};
 
-void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& samples);
+void add_to_history(IEventRepository& store, Timestamp now, const RouteSamples& samples);
 /// Returns the last `count` steps, ending with that of `now`. A backlog holds until it is counted again.
-[[nodiscard]] std::vector<RouteSamples> read_history(IEventQueries& store, Timestamp now, const HistoryScale& scale,
+[[nodiscard]] std::vector<RouteSamples> read_history(IEventRepository& store, Timestamp now, const HistoryScale& scale,
                                                      std::size_t count);
 
 /// Takes `counts` as count_by_route() gives them.

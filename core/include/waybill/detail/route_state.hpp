@@ -72,15 +72,15 @@ struct RoutesWriter {
   bool leaves{false};                                  ///< The relay is ending, so its routes are listed last.
 };
 /// Records the writer's routes in the store. Those of the relays that `writer.others` returns stay, and all others go.
-void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
+void save_routes(IEventRepository& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
 /// Returns the routes of the relay that wrote last and of all that ran at the same time, each pattern in its latest
 /// state. Returns nullopt when no relay has run on this store.
-[[nodiscard]] std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store);
+[[nodiscard]] std::optional<std::vector<RouteState>> saved_routes(IEventRepository& store);
 
 /// Counts the backlog of each route, in the routes' order. One more number at the end counts what no route takes.
 [[nodiscard]] std::vector<std::uint64_t> count_by_route(const std::vector<ChannelBacklog>& backlog,
                                                         const RouteFilter& routes);
 /// Counts the events of the backlog that no route takes.
-[[nodiscard]] std::uint64_t count_unroutable(IEventQueries& store, const RouteFilter& routes);
+[[nodiscard]] std::uint64_t count_unroutable(IEventRepository& store, const RouteFilter& routes);
 
 }  // namespace waybill

@@ -22,8 +22,8 @@ struct SourcePlace {
   bool operator==(const SourcePlace&) const = default;
 };
 
-[[nodiscard]] SourcePlace read_source_place(IEventQueries& store, const std::string& source);
-void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place);
+[[nodiscard]] SourcePlace read_source_place(IEventRepository& store, const std::string& source);
+void write_source_place(IEventRepository& store, const std::string& source, const SourcePlace& place);
 
 /// A source that follows a database's log keeps its position under this name, apart from its SourcePlace.
 [[nodiscard]] inline std::string log_place_name(const std::string& source) { return source + " log"; }
@@ -53,7 +53,7 @@ struct SourceLosses {
 void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,
                  const std::string& reason);
 /// Returns none for an account that has been granted the events alone.
-[[nodiscard]] std::vector<SourceLosses> read_losses(IEventQueries& store);
+[[nodiscard]] std::vector<SourceLosses> read_losses(IEventRepository& store);
 /// Returns a text like `10 messages lost`, or `messages may be lost`.
 [[nodiscard]] std::string loss_in_words(std::uint64_t messages, std::uint64_t uncounted);
 

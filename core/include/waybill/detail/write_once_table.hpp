@@ -110,6 +110,10 @@ class IWriteOnceTable {
   /// Returns the time of the last replay position (published.hpp), or nullopt if the store was never replayed.
   [[nodiscard]] virtual std::optional<Timestamp> last_position() = 0;
 
+  /// Returns whether the store has put off indexing new events by aggregate, as it may while few are blocked. A query
+  /// for one aggregate's unfinished events would then read the whole backlog.
+  [[nodiscard]] virtual bool is_index_deferred() { return false; }
+
   /// Returns the names of the notes that begin with `prefix`, in ascending order.
   [[nodiscard]] virtual std::vector<std::string> note_names(std::string_view prefix) = 0;
   virtual void erase_notes(std::span<const std::string> names) = 0;

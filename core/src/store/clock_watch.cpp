@@ -5,7 +5,7 @@
 // a step forward, the leases that still held get back the time that they had left. Each WaitScanProgress (`round`)
 // covers the waits of one status. It reads them all while `full_scans_left` is above 0, and otherwise only samples.
 
-#include "common/times/clock_watch.hpp"
+#include "waybill/detail/clock_watch.hpp"
 
 #include <algorithm>
 #include <string>
@@ -13,7 +13,7 @@
 
 #include "waybill/detail/periodic_task.hpp"
 
-namespace waybill::backends {
+namespace waybill {
 namespace {
 
 /// Returns the length of a wait that began in the future, or nullopt. An untrustworthy time of change is ignored.
@@ -153,4 +153,4 @@ std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
   return count;
 }
 
-}  // namespace waybill::backends
+}  // namespace waybill

@@ -5,7 +5,7 @@
 // WrongTimes holds the readings [from, until) of such a clock, and `trusted_from`, the time that it must reach to be
 // right again. Once it has, start_ages() gives the events that were finished in that range the current time.
 
-#include "common/times/ages.hpp"
+#include "waybill/detail/ages.hpp"
 
 #include <algorithm>
 #include <sstream>
@@ -14,7 +14,7 @@
 #include "waybill/detail/notes.hpp"
 #include "waybill/wait.hpp"
 
-namespace waybill::backends {
+namespace waybill {
 namespace {
 
 // A range is recorded this far beyond the clock's reading, so that a wrong clock causes one write a day.
@@ -123,10 +123,7 @@ void WrongTimesLog::start_ages(Timestamp now, const FinishTimeCorrector& redate)
 }
 
 Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const CreateTimeCorrector& corrected_create_time) {
-  EventFilter filter;
-  filter.statuses = {Status::pending, Status::in_progress, Status::failed};
-  filter.dead = false;
-  backlog.oldest = oldest_credible_create_time(backlog.oldest, std::move(filter), store, corrected_create_time);
+  backlog.oldest = oldest_credible_create_time(backlog.oldest, unfinished_events(), store, corrected_create_time);
   return backlog;
 }
 
@@ -142,4 +139,4 @@ Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepositor
   return stats;
 }
 
-}  // namespace waybill::backends
+}  // namespace waybill

@@ -1,21 +1,35 @@
 #pragma once
-// Which events a claim takes.
+// Which events a claim takes. This header is internal.
 
-#include <map>
+#include <unordered_map>
 #include <utility>
 
-#include "common/claim/mixed_delays.hpp"
-#include "memory_database.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/write_once_table.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill {
 
+/// Returns whether a scan by due time has skipped so many events (`passed`) for those that it claimed (`taken`) that
+/// reading aggregate by aggregate is cheaper. Scheduled events are found in the order of their due times, but those of
+/// one aggregate must go in the order of their ids. Where the two differ, the scan meets many that it has to skip.
+[[nodiscard]] constexpr bool is_walk_wasteful(std::size_t passed, std::size_t taken) noexcept {
+  return passed >= 64 && passed >= 8 * taken;
+}
+
 /// Collects the events of one claim, pass by pass; changes nothing. Lives within one call.
+///
+/// The `Table` holds the events and their indexes. It is that of the in-memory store, or the front of the backlog that
+/// a ClaimSelector was offered. MemoryTable describes its members.
+template <class Table>
 class Selection {
+  using IdSet = typename Table::Ids;
+  using IdsByTime = typename Table::TimedIds;
+  using IdIterator = decltype(std::declval<const IdSet&>().begin());
+
  public:
-  Selection(const MemoryTable& table, const ClaimRequest& request, Timestamp now)
+  Selection(const Table& table, const ClaimRequest& request, Timestamp now)
       : table_(table), request_(request), now_(now), endpoints_(request.routes), budget_(request) {}
 
   void take_all(const ClaimShares& shares) {
@@ -45,12 +59,12 @@ class Selection {
     const std::size_t before = taken_.size();
     std::size_t passed = 0;
     bool is_wasteful = false;
-    for (const auto [time, id] : candidates) {
+    for (const auto& [time, id] : candidates) {
       if (time > now_ || quota == 0 || full()) return;
       if (take(id)) {
         --quota;
       } else if (follows && !taken_.contains(id)) {
-        is_wasteful = is_wasteful || backends::is_walk_wasteful(++passed, taken_.size() - before);
+        is_wasteful = is_wasteful || is_walk_wasteful(++passed, taken_.size() - before);
         while (is_wasteful && quota != 0 && !full() && take_head_beside(id)) --quota;
       }
     }
@@ -103,15 +117,16 @@ class Selection {
     if (!accepts(request_.routes, event.publish_channel, event.topic) || !endpoints_.allows(event)) return false;
     if (request_.ordering == Ordering::aggregate && head_of(table_.unsettled_beside(id)) != id) return false;
     endpoints_.take();
-    budget_.take(event);
-    return taken_.insert(id);
+    budget_.take(table_.bytes_of(event));
+    taken_.insert(id);
+    return true;
   }
 
   /// The first unsettled event of the aggregate that is neither in this claim nor a dead one to be passed. Within a
   /// claim it only moves on, so its place is kept.
   std::int64_t head_of(const IdSet& ids) {
     if (const std::int64_t first = *ids.begin(); !taken_.contains(first) && !is_passed(first)) return first;
-    IdSet::Iterator& head = heads_.try_emplace(&ids, ids.begin()).first->second;
+    IdIterator& head = heads_.try_emplace(&ids, ids.begin()).first->second;
     while (head != ids.end() && (taken_.contains(*head) || is_passed(*head))) ++head;
     return head == ids.end() ? 0 : *head;
   }
@@ -120,14 +135,14 @@ class Selection {
     return request_.dead_head == DeadHead::skip && is_dead(table_.at(id));
   }
 
-  const MemoryTable& table_;
+  const Table& table_;
   const ClaimRequest& request_;
   Timestamp now_;
   EndpointQuota endpoints_;
   ClaimBudget budget_;
   bool lending_{false};
   IdSet taken_;
-  std::unordered_map<const IdSet*, IdSet::Iterator> heads_;
+  std::unordered_map<const IdSet*, IdIterator> heads_;
 };
 
 }  // namespace waybill

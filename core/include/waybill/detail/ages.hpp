@@ -7,7 +7,7 @@
 
 #include "waybill/event_repository.hpp"
 
-namespace waybill::backends {
+namespace waybill {
 
 /// A range of readings from a clock that was behind a time that the store had already seen.
 struct WrongTimes {
@@ -15,6 +15,12 @@ struct WrongTimes {
   Timestamp until{};         ///< The range does not include it.
   Timestamp trusted_from{};  ///< The clock is trusted again from this time on.
 
+  /// Gives the event this time of its last change, if it was finished within the range. Returns whether it was.
+  bool redate(Event& event, Timestamp time) const {
+    const bool is_meant = is_final(event.publish_status) && event.update_time >= from && event.update_time < until;
+    if (is_meant) event.update_time = time;
+    return is_meant;
+  }
   bool operator==(const WrongTimes&) const = default;
 };
 
@@ -31,7 +37,7 @@ class WrongTimesLog {
   /// Sets the last change of all events that were finished within the range to the given time.
   using FinishTimeCorrector = std::function<void(const WrongTimes&, Timestamp)>;
 
-  explicit WrongTimesLog(IEventQueries& store) : store_(store) {}
+  explicit WrongTimesLog(IEventRepository& store) : store_(store) {}
 
   /// Records a time that must have passed, because the store contains it.
   void learn(std::optional<Timestamp> time);
@@ -45,7 +51,7 @@ class WrongTimesLog {
   [[nodiscard]] static Timestamp age_start_time(Timestamp now) { return now - std::chrono::seconds{1}; }
 
  private:
-  IEventQueries& store_;
+  IEventRepository& store_;
   Timestamp latest_known_time_{};
   Timestamp recorded_until_{Timestamp::min()};  ///< A clock that runs forward needs no new note before this.
 };
@@ -60,4 +66,4 @@ using CreateTimeCorrector = std::function<std::optional<Timestamp>(std::optional
 [[nodiscard]] Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store,
                                      const CreateTimeCorrector& corrected_create_time = {});
 
-}  // namespace waybill::backends
+}  // namespace waybill

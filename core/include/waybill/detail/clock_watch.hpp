@@ -15,7 +15,7 @@
 #include "waybill/event_repository.hpp"
 #include "waybill/telemetry.hpp"
 
-namespace waybill::backends {
+namespace waybill {
 
 /// The position of a row in the index of its status. The default position is after all rows.
 struct WaitIndexPosition {
@@ -45,7 +45,7 @@ class WaitRows {
   /// Writes the times of each `wait` if the row still has its status and its `index_position`. Returns the number of
   /// such rows.
   virtual std::size_t restart(std::span<const StoredWait> restarts) = 0;
-  /// Returns the expired leases, as IDeliveryStore::expired() does.
+  /// Returns the expired leases, as IEventRepository::expired() does.
   virtual std::vector<ExpiredLease> list_expired_leases(std::size_t limit) = 0;
 };
 
@@ -63,9 +63,15 @@ class ClockWatch {
   /// `clock` is the store's clock, or nullptr if the store uses its server's.
   explicit ClockWatch(const IClock* clock, LogSink log = {});
 
+  /// Says whether the store's clock is a real one. Only then can a step forward be told from time that has passed.
+  void set_real(bool is_real) noexcept {
+    if (is_real != uses_real_clock_) clock_step_detector_ = {};
+    uses_real_clock_ = is_real;
+  }
+
   /// Checks the clock once, and returns the leases that are expired after any correction.
   [[nodiscard]] std::vector<ExpiredLease> expired(WaitRows& rows, std::size_t limit);
-  /// Implements IEventQueries::waits_ahead(). `lifted` says that new claims are dated ahead, too (positions.hpp).
+  /// Implements IEventRepository::waits_ahead(). `lifted` says that new claims are dated ahead, too (positions.hpp).
   [[nodiscard]] static std::size_t count_ahead(WaitRows& rows, bool lifted = false);
 
  private:
@@ -88,4 +94,4 @@ class ClockWatch {
   bool reached_expired_limit_{false};  ///< The last check found as many expired leases as its limit allowed.
 };
 
-}  // namespace waybill::backends
+}  // namespace waybill
