@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "contract/subscription_fixture.hpp"
-#include "support/gate_driver.hpp"
+#include "engine/gate_driver.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

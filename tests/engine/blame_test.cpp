@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <numeric>
 
+#include "engine/gate_driver.hpp"
 #include "engine/subscription_fixture.hpp"
-#include "support/gate_driver.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill::test {

@@ -4,8 +4,8 @@
 
 #include <vector>
 
+#include "engine/gate_driver.hpp"
 #include "support/catch.hpp"
-#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/error.hpp"
 

@@ -1,8 +1,8 @@
 // What a destination with several endpoints makes of its outcomes, at the edges that relays seldom reach.
 
+#include "engine/gate_driver.hpp"
 #include "relay/gate_state.hpp"
 #include "support/catch.hpp"
-#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 
 namespace waybill::test {

@@ -1,7 +1,7 @@
 // What gates conclude from batches that say little about their destination.
 
+#include "engine/gate_driver.hpp"
 #include "support/catch.hpp"
-#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/gate.hpp"
 

@@ -5,7 +5,7 @@
 #include <random>
 
 #include "engine/engine_fixture.hpp"
-#include "support/gate_driver.hpp"
+#include "engine/gate_driver.hpp"
 #include "support/seed.hpp"
 #include "waybill/forwarding_repository.hpp"
 

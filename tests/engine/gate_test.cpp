@@ -2,8 +2,8 @@
 
 #include <vector>
 
+#include "engine/gate_driver.hpp"
 #include "support/catch.hpp"
-#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 
 namespace waybill::test {

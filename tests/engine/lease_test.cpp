@@ -4,8 +4,8 @@
 
 #include <bit>
 
+#include "engine/gate_driver.hpp"
 #include "engine/write_once_fixture.hpp"
-#include "support/gate_driver.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/partition_lease.hpp"
 

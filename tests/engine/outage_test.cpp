@@ -3,7 +3,7 @@
 #include "waybill/outage.hpp"
 
 #include "engine/engine_fixture.hpp"
-#include "support/gate_driver.hpp"
+#include "engine/gate_driver.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

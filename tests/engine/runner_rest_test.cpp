@@ -2,8 +2,8 @@
 
 #include <atomic>
 
+#include "engine/gate_driver.hpp"
 #include "engine/runner_fixture.hpp"
-#include "support/gate_driver.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/partition_lease.hpp"
 

@@ -3,8 +3,8 @@
 #include <atomic>
 #include <future>
 
+#include "engine/gate_driver.hpp"
 #include "engine/runner_fixture.hpp"
-#include "support/gate_driver.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/forwarding_repository.hpp"
 

@@ -1,7 +1,7 @@
 // A gate that takes only some event types, and what it says of the others.
 
+#include "engine/gate_driver.hpp"
 #include "support/catch.hpp"
-#include "support/gate_driver.hpp"
 #include "waybill/gate.hpp"
 #include "waybill/manual_clock.hpp"
 

@@ -47,6 +47,8 @@ def flags_by_source() -> dict[str, tuple[str, ...]]:
             sources = re.findall('#include "(.*)"', Path(entry["file"]).read_text())
         words = shlex.split(entry["command"])
         end = words.index("-o")
+        if "waybill_mutated_" in words[end + 1]:  # It compiles the libraries again, beside copies of their headers.
+            continue
         own = [word for word in words[1:end] if not word.startswith(("-W", "-O"))]
         # Two test programs may have the same flags, and helpers of the same name.
         if program := re.search(r"waybill_(\w+_tests|client_[a-z]+)", words[end + 1]):

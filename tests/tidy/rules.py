@@ -49,7 +49,7 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
                    "tests/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
                    "tests/engine/flow_control_fixture.hpp": "core/src/relay/flow_control.hpp",
-                   "tests/support/gate_driver.hpp": "core/src/relay/gate_state.hpp",
+                   "tests/engine/gate_driver.hpp": "core/src/relay/gate_state.hpp",
                    "tests/engine/age_limit_test.cpp": "core/src/relay/age_limit.hpp",
                    "tests/engine/destination_flow_test.cpp": "core/src/relay/gate_state.hpp",
                    "tests/engine/failure_run_test.cpp": "core/src/relay/outage_note.hpp",

@@ -151,14 +151,12 @@ void write_command_to_entry(const DestinationCommand& command, Timestamp now, co
 }
 
 /// Returns null if the entry can't be read, and throws only for an error that may pass. A database user without access
-/// to the metadata can deliver all the same, and so can a store that keeps none. The status writer warns of that.
+/// to the metadata can deliver all the same. The status writer warns of that.
 nlohmann::json commands_if_readable(IEventRepository& store) {
   try {
     return kCommandsNote.read(store);
   } catch (const StorageError& error) {
     if (waiting_helps(error.code())) throw;
-  } catch (const std::exception&) {
-    return nullptr;
   }
   return nullptr;
 }

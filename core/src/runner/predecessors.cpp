@@ -33,7 +33,7 @@ void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log)
     log(LogLevel::info, "the relay " + relay.owner + " has died, so its partitions are free");
   }
 } catch (const std::exception&) {
-  // The relay's first claim tells what is wrong with the store, and one of the user's own need not keep notes.
+  // The relay's first claim tells what is wrong with the store.
 }
 
 bool needs_write_once_handover(IEventRepository& store, const RelayRegistration& relay) try {

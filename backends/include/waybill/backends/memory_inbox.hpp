@@ -5,6 +5,8 @@
 #include <memory>
 #include <string_view>
 
+#include "waybill/detail/cxx20.hpp"
+
 namespace waybill {
 
 /// Remembers in memory which events a consumer has handled, in place of SqliteInbox, MysqlInbox or PostgresInbox.
