@@ -55,8 +55,9 @@ bool leave_out_runs(const std::function<std::size_t()>& size,
 Difference shrink(const MakeStore& make, Difference found) {
   const auto accept = [&](std::vector<StoreCommand> shorter) {
     std::optional<Difference> difference = find_difference(make, std::move(shorter));
-    if (difference) found = *std::move(difference);
-    return difference.has_value();
+    if (!difference) return false;
+    found = *std::move(difference);
+    return true;
   };
   for (bool has_shrunk = true; has_shrunk;) {
     has_shrunk = leave_out_runs([&] { return found.history.size(); },
