@@ -32,7 +32,7 @@ Verdict simulate(const Scenario& given, const StoreKind& kind, History::Reader r
   Scenario scenario = given;
   if (!kind.can_be_bounded) scenario.max_events = 0;
   if (!kind.is_built_in) {
-    scenario.write_once = scenario.purge_at_once = scenario.has_archive = false;
+    scenario.write_once = scenario.purge_at_once = scenario.has_built_in_store = false;
     scenario.destinations.resize(scenario.routes);
   }
   const test::VirtualTime time({.seed = scenario.seed, .start = kStart, .time_slice = kTimeSlice});

@@ -87,7 +87,7 @@ void Auditor::archived(Timestamp before, std::size_t limit, std::size_t count, I
 }
 
 void Auditor::purge(std::int64_t id) {
-  if (scenario_.has_archive) ++purged_by_day_[day_of(*accounts_.find(id))];
+  if (scenario_.has_built_in_store) ++purged_by_day_[day_of(*accounts_.find(id))];
   accounts_.close(id);
   ++purged_;
 }

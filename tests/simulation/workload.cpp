@@ -122,7 +122,7 @@ void Operator::act(FaultyStore& store) {
       (void)store.cancel(dead, "nobody wants them", kAll);
       break;
     case 5:
-      if (world_.scenario.has_archive) (void)store.archive(before, limit);
+      if (world_.scenario.has_built_in_store) (void)store.archive(before, limit);
       break;
     case 6:
       (void)store.purge(before, limit);
