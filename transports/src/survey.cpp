@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "broker/connector.hpp"
-#include "broker/durability.hpp"
 #include "components.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/transports/trial.hpp"
@@ -158,8 +157,7 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
   (void)registry.open(survey.url, context);
   survey.findings.insert(survey.findings.begin(), probe_destination(url));
   if (survey.findings.front().level == Finding::Level::ok)
-    for (Finding& finding : durability_findings(brokers::with_redis_replicas_all(survey.url)))
-      survey.findings.push_back(std::move(finding));
+    for (Finding& finding : durability_findings(survey.url)) survey.findings.push_back(std::move(finding));
   return survey;
 }
 

@@ -7,17 +7,8 @@
 
 #include "waybill/finding.hpp"
 #include "waybill/transports/broker_client.hpp"
-#include "waybill/url.hpp"
 
 namespace waybill::brokers {
-
-/// Returns the URL with the confirmation that a preset asks for, unless it names one itself. Throws ConfigError.
-[[nodiscard]] inline std::string with_redis_replicas_all(const std::string& text) {
-  Url url = Url::parse(text);
-  if ((url.scheme != "redis" && url.scheme != "rediss") || url.option("replicas") != nullptr) return text;
-  url.query.emplace_back("replicas", "all");
-  return url.to_string();
-}
 
 /// Collects the findings about one broker.
 struct DurabilityReport {

@@ -20,7 +20,7 @@ constexpr std::array<OptionSpec, 2> kCommonProducerOptions{{
      "binary|structured|minimal|debezium|debezium-json"},
     {"in_flight", OptionType::integer, "1000",
      "how many messages a worker may have sent that the broker has not yet confirmed; only one for each aggregate, "
-     "except with Kafka's pipeline=yes",
+     "except with Kafka, unless pipeline=no",
      "1..10000"},
 }};
 constexpr std::array<OptionSpec, 6> kCommonConsumerOptions{{

@@ -25,26 +25,25 @@ struct StatusRange {
 };
 
 /// The first that fits. Statuses that speak of the address, of who we are or of the destination's state are no fault of
-/// the event: it waits. Some of them are given to a single bad event, too, by a firewall or a gateway.
-constexpr std::array<StatusRange, 12> kStatuses{{
+/// the event: it waits. Some of them are given to a single bad event, too, by a firewall or a gateway. Any other 4xx is
+/// retried, because a proxy answers 404 during a deployment, and a receiver that refuses today may be fixed tomorrow.
+constexpr std::array<StatusRange, 10> kStatuses{{
     {200, 299, Kind::delivered, Blames::nobody},
     {300, 399, Kind::unavailable, Blames::endpoint},
     {401, 401, Kind::unavailable, Blames::endpoint},
     {403, 403, Kind::unavailable, Blames::either},
     {407, 407, Kind::unavailable, Blames::host},
-    {408, 408, Kind::retry, Blames::event},
     {kGone, kGone, Kind::unavailable, Blames::endpoint},
-    {425, 425, Kind::retry, Blames::event},
     {kTooMany, kTooMany, Kind::unavailable, Blames::endpoint},
     {502, 504, Kind::unavailable, Blames::either},
-    {500, 599, Kind::retry, Blames::event},
+    {400, 599, Kind::retry, Blames::event},
     {0, 999, Kind::rejected, Blames::event},
 }};
 
 StatusRange meaning_of(long status, const HttpOptions& options) {
   if (options.deliver_on.count(status) != 0) return {status, status, Kind::delivered, Blames::nobody};
-  if (options.retry_on.count(status) != 0) return {status, status, Kind::retry, Blames::event};
   if (options.reject_on.count(status) != 0) return {status, status, Kind::rejected, Blames::event};
+  if (options.retry_on.count(status) != 0) return {status, status, Kind::retry, Blames::event};
   if (options.wait_on.count(status) != 0) return {status, status, Kind::unavailable, Blames::endpoint};
   return *std::find_if(kStatuses.begin(), kStatuses.end(),
                        [&](const StatusRange& range) { return status >= range.from && status <= range.to; });

@@ -34,7 +34,7 @@ constexpr auto kKafkaProducerOptions = with_client_options<4>({{
     {"key", OptionType::text, "{aggregate_id}", "the record's key, which chooses the partition; empty: none"},
     {"compression", OptionType::choice, "none", "how record batches are compressed", "none|gzip|snappy|lz4|zstd"},
     {"tombstones", OptionType::boolean, "no", "send an event whose payload is null as a record without a value"},
-    {"pipeline", OptionType::boolean, "no",
+    {"pipeline", OptionType::boolean, "yes",
      "send a key's next records before Kafka has confirmed the previous one; their order is kept"},
 }});
 

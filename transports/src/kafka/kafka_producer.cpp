@@ -316,6 +316,7 @@ KafkaProperties kafka_producer_properties(const Settings& settings) {
           {"enable.gapless.guarantee", pipeline ? "true" : ""},
           {"message.timeout.ms", pipeline ? "0" : ""},  // the guarantee does not cover a record that times out
           {"acks", "all"},
+          {"linger.ms", "100"},               // makes batches large, and adds no wait, since collect() flushes
           {"partitioner", "murmur2_random"},  // as Java's client
           {"compression.type", settings.options.text("compression")},
           {"message.max.bytes", "100000000"},            // the topic's limit decides

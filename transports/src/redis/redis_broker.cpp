@@ -1,7 +1,7 @@
 // The Redis producer, and the description of that broker. It appends to streams with a pipeline of XADD commands.
 //
-// Redis answers XADD before any replica has the entry, so a failover could lose it. If the option `replicas` asks for
-// that, an entry is confirmed only after a later WAIT has counted enough replicas. See replication.hpp.
+// Redis answers XADD before any replica has the entry, so a failover could lose it. Unless `replicas` is 0, an entry
+// is confirmed only after a later WAIT has counted enough replicas. See replication.hpp.
 //
 // Replies come in the order of the commands, which `commands_awaiting_reply_` records. The tag of an answered XADD
 // waits in `unreplicated_tags_` until a "replication check" passes. That check depends on the option:
@@ -31,9 +31,9 @@ constexpr std::array<OptionSpec, 3> kStreamOptions{{
     {"db", OptionType::integer, "0", "the number of the database", "0..2147483647"},
     {"maxlen", OptionType::integer, "0",
      "trim each stream to about this many entries, whether they were read or not; 0: never trim", "0.."},
-    {"replicas", OptionType::text, "0",
+    {"replicas", OptionType::text, "all",
      "how many replicas must have an entry before its event counts as delivered: a number, or "
-     "all that the primary has. A store with a preset defaults to all"},
+     "all that the primary has"},
 }};
 
 constexpr std::string_view kBodyField = "data";

@@ -18,9 +18,8 @@ namespace waybill {
 /// The same with a registry of the caller's, which may have further schemes.
 [[nodiscard]] Connectors connectors_of(TransportRegistry transports, const AllowedDestinations& allowed = {});
 
-/// Opens the destination of a subscription. A webhook is signed with the secrets that hold at `now`, and its 4xx
-/// answers are retried unless its URL says otherwise. Unless the subscription is `configured`, it can reach only what
-/// `allowed` allows. Throws ConfigError and TransportError.
+/// Opens the destination of a subscription. A webhook is signed with the secrets that hold at `now`. Unless the
+/// subscription is `configured`, it can reach only what `allowed` allows. Throws ConfigError and TransportError.
 [[nodiscard]] std::unique_ptr<ITransport> open_subscription(const TransportRegistry& transports,
                                                             const Subscription& subscription, Timestamp now,
                                                             const AllowedDestinations& allowed, OpenContext context);

@@ -44,6 +44,7 @@ struct HttpOptions {
   std::string client_key_file;
   bool verify{true};
   std::string proxy;  ///< empty: as curl's environment variables say
+  /// These give a status another outcome. A tie goes to deliver_on, then reject_on, then retry_on.
   std::set<long> deliver_on;
   std::set<long> retry_on;
   std::set<long> reject_on;
@@ -67,7 +68,7 @@ struct HttpOptions {
 };
 
 /// What an answer makes of an event, unless the options say otherwise:
-/// - 2xx: delivered. 408, 425 and 5xx: tried again, not before its Retry-After. Any other: rejected. But
+/// - 2xx: delivered. 4xx and 5xx: tried again, not before its Retry-After. But
 /// - 401, 407, 410, 429, redirects (never followed), and a host that can't be found, reached or trusted: the
 ///   destination takes nothing now. It is unavailable, not before its Retry-After, which counts no attempt.
 /// - 403, 502, 503, 504, and no whole answer: the same when it dealt with no other event of the batch, else it is this

@@ -25,7 +25,7 @@ struct DestinationSurvey {
 
 /// Names the settings of a broker, and the options of its URL, by which it can lose a message that it has confirmed.
 /// Each finding is named `durability`; other destinations have none. It connects to the broker if that has settings
-/// to ask for, and sends no message. survey_destination() includes these findings, as for a store with a preset.
+/// to ask for, and sends no message. survey_destination() includes these findings.
 [[nodiscard]] std::vector<Finding> durability_findings(std::string_view url);
 
 }  // namespace waybill
