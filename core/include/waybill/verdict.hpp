@@ -39,13 +39,12 @@ struct HealthOptions {
   HealthThreshold<std::size_t> dead{1, 100};
   /// For HealthFacts::waits_ahead, which shows that the clock was set back. A `clock_doubt` counts as 1.
   HealthThreshold<std::size_t> ahead{1, 0};
-  /// For the time that a destination has been down or failing. Under the store's rule `check=strict`, zero means a
-  /// warning at once, and critical after 10 minutes.
-  HealthThreshold<Duration> down{};
+  /// For the time that a destination has been down or failing. Here a `warn` of zero means at once, and not never.
+  HealthThreshold<Duration> down{Duration{0}, std::chrono::minutes{10}};
   /// For the number of StoreCounts::findings. Only the errors among them count towards `crit`.
   HealthThreshold<std::size_t> table{1, 1};
   Duration lost_within{std::chrono::hours{24}};  ///< A loss of events is a warning for this long.
-  /// A route of the process's own service that is down or failing warns even without `check=strict`.
+  /// A route of the process's own service that is down or failing warns even if the store does not show it yet.
   bool warns_of_own_routes{false};
 };
 

@@ -182,11 +182,8 @@ class VerdictBuilder {
   /// `number`. Most kinds have no thresholds, and get their level from min_level_for_problem() alone.
   HealthMeasure& add_measure_for_problem(const Problem& worst, std::uint64_t number) {
     const std::string_view name = to_string(worst.kind);
-    if (worst.kind == Kind::down || worst.kind == Kind::failing) {
-      HealthThreshold<Duration> limits = options_.down;
-      if (is_strict_ && limits.crit == Duration{0}) limits.crit = std::chrono::minutes{10};
-      return add_duration_measure(name, worst.detail, age_since(worst.since), limits);
-    }
+    if (worst.kind == Kind::down || worst.kind == Kind::failing)
+      return add_duration_measure(name, worst.detail, age_since(worst.since), options_.down);
     if (worst.kind == Kind::paused || worst.kind == Kind::suspect)
       return add_duration_measure(name, worst.detail, age_since(worst.since), {});
     // A failing source has no `since` in its first two seconds, in which it may still be connecting.
@@ -197,11 +194,10 @@ class VerdictBuilder {
 
   /// Returns the lowest level that a problem has, whatever its measure's own thresholds say.
   [[nodiscard]] HealthLevel min_level_for_problem(const Problem& problem) const {
-    const HealthLevel if_strict = is_strict_ ? HealthLevel::warning : HealthLevel::ok;
     switch (problem.kind) {
       case Kind::down:
       case Kind::failing:
-        return options_.down.warn == Duration{0} ? if_strict : HealthLevel::ok;
+        return options_.down.warn == Duration{0} ? HealthLevel::warning : HealthLevel::ok;
       case Kind::source_lagging:
         return options_.age.level_of(age_since(problem.since));
       case Kind::source_unread:  // Nobody knows whether anything waits for it, so it is never critical.
@@ -212,7 +208,7 @@ class VerdictBuilder {
       case Kind::source_failing:
         return HealthLevel::ok;
       default:
-        return if_strict;
+        return HealthLevel::warning;
     }
   }
 
@@ -235,7 +231,6 @@ class VerdictBuilder {
 
   const HealthFacts& facts_;
   const HealthOptions& options_;
-  const bool is_strict_{facts_.health.rules.value("check") == "strict"};
   std::vector<HealthMeasure> measures_;
 };
 

@@ -15,17 +15,14 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kCheckExamples =
-    R"(A value at or above its threshold warns or is critical; 0 switches a threshold off. Works with Nagios, Icinga,
-Zabbix and whatever else runs monitoring plug-ins. A destination that is down, failing or paused is always reported; one
-that is down or failing changes the exit status after --down-warn and --down-crit. The deliveries of subscriptions count
-as events do.
-These faults are reported without changing the exit status: a missing or crashed relay; relays with conflicting
-settings; events that wait behind an earlier one or match no route; a lease whose relay is gone; a destination that has
-failed at one or two events for a minute. A relay causes a warning if it keeps getting store errors. A source causes a
-warning if it fails, or if no process has read it for --age-warn. A source's lag is compared with --age-warn and
---age-crit. A scheduled event ages from its due time.
-With the rule check=strict, which both presets set, the faults that are otherwise only reported cause a warning too,
-except a pause; by default a destination that is down or failing then warns at once, and is critical after 10 minutes.
+    R"(A value at or above its threshold warns or is critical; 0 switches a threshold off, except --down-warn. Works
+with Nagios, Icinga, Zabbix and whatever else runs monitoring plug-ins. By default a destination that is down or failing
+warns at once, and is critical after 10 minutes. A paused one is reported without changing the exit status. The
+deliveries of subscriptions count as events do.
+These faults cause a warning: a missing or crashed relay; relays with conflicting settings; a relay that keeps getting
+store errors; events that wait behind an earlier one or match no route; a lease whose relay is gone; a destination that
+has failed at one or two events for a minute; a source that fails, or that no process has read for --age-warn. A
+source's lag is compared with --age-warn and --age-crit. A scheduled event ages from its due time.
 Faults that other programs caused in the outbox table are reported too, and are critical if they hold up or lose events.
 
 Exit status: 0 ok, 1 warning, 2 critical, 3 unknown (the store can't be asked, or wrong usage).
