@@ -4,9 +4,9 @@ It fetches Debezium, Kafka and the databases, and runs private servers in TMPDIR
 
 contenders:
   debezium  in a standalone Kafka Connect, with the outbox event router, large batches and short waits
-  straight  waybill relay --from LOG --store memory: --preset production
+  straight  waybill relay --from LOG --store memory:
   file      the same with --store sqlite:FILE --create-tables
-  polling   waybill init --preset production, and waybill relay on that table
+  polling   waybill init, and waybill relay on that table
 
 A run starts a relay behind a backlog: payloads of 256 bytes, 10,000 aggregates, 100 events in a transaction. Once it
 has caught up, it gets 50 events a second. Then each event must be in the topic, whole and in its aggregate's order.

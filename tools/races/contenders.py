@@ -85,8 +85,7 @@ def enter_follower(waybill: Path, server: Server, scratch: Topic, folder: Path, 
 
     def command(topic: Topic) -> Command:
         return [waybill, "relay", "--from", f"{server.url(server.database)}&table=debezium&slot={folder.name}",
-                "--store", *store, "--preset", "production",
-                "--to", f"kafka://{topic.address}/{topic.name}?mode=debezium"]
+                "--store", *store, "--to", f"kafka://{topic.address}/{topic.name}?mode=debezium"]
 
     def open_file() -> Session:
         return Session(sqlite3.connect(f"{file.as_uri()}?mode=ro", uri=True))
@@ -100,7 +99,7 @@ def enter_poller(waybill: Path, server: Server, database: str, folder: Path) -> 
     """Waybill on its own tables, which it creates in that database."""
     store = server.url(database)
     folder.mkdir()
-    run(waybill, "init", "--store", store, "--preset", "production", patience=PATIENCE_SECONDS)
+    run(waybill, "init", "--store", store, patience=PATIENCE_SECONDS)
     return Entry(folder,
                  lambda topic: [waybill, "relay", "--store", store, "--to", f"kafka://{topic.address}/{topic.name}"],
                  lambda: server.connect(database))

@@ -22,7 +22,7 @@ Route route_to(std::unique_ptr<ITransport> transport) {
 RunSummary run_relay_until_drained(const BenchStoreFactory& store, const std::filesystem::path& file,
                                    std::unique_ptr<ITransport> transport, RunnerOptions options) {
   options.drain = true;
-  if (options.relay.claim.owner.empty()) options.relay.claim = claim_request(kRelayBatchSize);
+  if (options.relay.claim.owner.empty()) options.relay.claim = ordered_claim_request(kRelayBatchSize);
   RelayRunner* running = nullptr;
   options.on_activity = [&running] {
     if (interrupted()) running->stop();
@@ -115,8 +115,8 @@ void measure_drain(Context& context) {
     add_drain_round(context, true, events, once);
   }
   context.add_measurement(compare_rates(
-      "drain", "relay --overlap --write-once", once.rates, usual.rates, "without the flag", {},
-      "against the same without --write-once; " + std::to_string(events) + " events, until all rows are written"));
+      "drain", "relay --overlap --write-once", once.rates, usual.rates, "--write-once=false", {},
+      "against the same with --write-once=false; " + std::to_string(events) + " events, until all rows are written"));
   const auto add_cpu = [&](const char* title, const std::vector<double>& with, const std::vector<double>& without) {
     Measurement& line = context.add_measurement({"drain", title, "us/event"});
     if (with.empty() || without.empty()) {
@@ -124,7 +124,7 @@ void measure_drain(Context& context) {
       return;
     }
     line.waybill_value = median(with);
-    line.set_baseline_cost(median(without), "without the flag");
+    line.set_baseline_cost(median(without), "--write-once=false");
   };
   add_cpu("the relay's CPU for it", once.relay_cpu_us, usual.relay_cpu_us);
   if (context.store.server() != nullptr) add_cpu("the server's CPU for it", once.server_cpu_us, usual.server_cpu_us);

@@ -9,7 +9,7 @@
 
 namespace waybill::bench {
 
-inline constexpr std::size_t kRelayBatchSize = 100;  // A relay has this batch by default.
+inline constexpr std::size_t kRelayBatchSize = 100;  // A relay starts with this batch by default.
 
 [[nodiscard]] Route route_to(std::unique_ptr<ITransport> transport);
 
@@ -20,7 +20,7 @@ class NullTransport final : public ITransport {
   }
 };
 
-/// Runs a relay until the store is drained or a signal arrives.
+/// Runs a relay until the store is drained or a signal arrives. It keeps order, unless `options` name an owner.
 RunSummary run_relay_until_drained(const BenchStoreFactory& store, const std::filesystem::path& file,
                                    std::unique_ptr<ITransport> transport, RunnerOptions options);
 

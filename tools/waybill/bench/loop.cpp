@@ -9,6 +9,7 @@
 #include "server.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/open.hpp"
+#include "waybill/rules.hpp"
 #include "workspace.hpp"
 
 namespace waybill::bench {
@@ -22,10 +23,16 @@ BackendRegistry make_registry() {
 
 }  // namespace
 
-ClaimRequest claim_request(std::size_t limit) {
+ClaimRequest unordered_claim_request(std::size_t limit) {
   ClaimRequest request;
   request.owner = "bench";
   request.limit = limit;
+  return request;
+}
+
+ClaimRequest ordered_claim_request(std::size_t limit) {
+  ClaimRequest request = unordered_claim_request(limit);
+  request.ordering = Ordering::aggregate;
   return request;
 }
 
@@ -61,7 +68,7 @@ void WaybillLoop::append(std::span<const NewEvent> events) {
 }
 
 std::size_t WaybillLoop::relay_batch(std::size_t limit) {
-  const ExchangeResult result = repository_->exchange(pending_settlements_, claim_request(limit));
+  const ExchangeResult result = repository_->exchange(pending_settlements_, unordered_claim_request(limit));
   for (const SettleStatus status : result.settled)
     if (status != SettleStatus::applied) throw std::runtime_error("the store fenced a valid settlement");
   pending_settlements_ = delivered_settlements(result.claimed.events);
@@ -85,18 +92,12 @@ std::string BenchStoreFactory::url_of(const std::filesystem::path& file) const {
 }
 
 void BenchStoreFactory::create(const std::filesystem::path& file) const {
-  OpenContext context;
-  context.mode = OpenMode::create;
   if (server_) server_->create(file);
-  if (is_sqlite() || server_) static_cast<void>(make_registry().open(url_of(file), context));
+  if (is_sqlite() || server_) static_cast<void>(init_store(url_of(file)));
 }
 
-void BenchStoreFactory::create_with_preset(const std::filesystem::path& file) const {
-  if (server_ != nullptr) server_->create(file);
-  Url url = Url::parse(url_of(file));
-  if (std::none_of(url.query.begin(), url.query.end(), [](const auto& option) { return option.first == "preset"; }))
-    url.query.emplace_back("preset", "production");
-  (void)init_store(url.to_string());
+void BenchStoreFactory::use_unordered_claims(const std::filesystem::path& file) const {
+  change_rules(*open(file), {{"order", "none"}, {"write-once", "no"}});
 }
 
 void BenchStoreFactory::remove(const std::filesystem::path& file) const noexcept {

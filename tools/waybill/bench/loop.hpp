@@ -19,7 +19,7 @@ namespace waybill::bench {
 
 class DatabaseServer;
 
-inline constexpr std::size_t kClaimBatchSize = 100;  ///< The events of one claim, as in a relay with its defaults.
+inline constexpr std::size_t kClaimBatchSize = 100;  ///< The events of one claim, the smallest default of a relay.
 
 /// A connection to one store, which the destructor closes.
 class OutboxLoop {
@@ -33,7 +33,8 @@ class OutboxLoop {
   virtual void finish() = 0;
 };
 
-/// The store under test. Like Relay, it settles the last batch and claims the next in one call.
+/// The store under test. Like Relay, it settles the last batch and claims the next in one call. Like the baselines, it
+/// claims without order.
 class WaybillLoop final : public OutboxLoop {
  public:
   explicit WaybillLoop(std::unique_ptr<IEventRepository> repository) : repository_(std::move(repository)) {}
@@ -55,9 +56,10 @@ class BenchStoreFactory {
   /// Returns nullptr for a store that has no server.
   [[nodiscard]] DatabaseServer* server() const noexcept { return server_.get(); }
   [[nodiscard]] std::string url_of(const std::filesystem::path& file) const;
+  /// Creates the store as `waybill init` does.
   void create(const std::filesystem::path& file) const;
-  /// The preset is `production`, unless the URL names another.
-  void create_with_preset(const std::filesystem::path& file) const;
+  /// Turns off order and write-once in the store's rules, so that a relay does the work of a WaybillLoop.
+  void use_unordered_claims(const std::filesystem::path& file) const;
   void remove(const std::filesystem::path& file) const noexcept;
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
   /// Returns a copy for one relay on one file, whose connections write each row once if `write_once` is set.
@@ -71,7 +73,10 @@ class BenchStoreFactory {
   std::optional<WriteOnce> write_once_;
 };
 
-[[nodiscard]] ClaimRequest claim_request(std::size_t limit);
+/// Claims without order, as the hand-written baselines do.
+[[nodiscard]] ClaimRequest unordered_claim_request(std::size_t limit);
+/// Claims in order by aggregate, as a relay does by default.
+[[nodiscard]] ClaimRequest ordered_claim_request(std::size_t limit);
 /// Returns settlements that record all the events as delivered.
 [[nodiscard]] std::vector<Settlement> delivered_settlements(std::span<const Event> events);
 /// Claims and settles exactly `events` events. Throws std::runtime_error if the backlog has fewer.

@@ -12,7 +12,7 @@
 namespace waybill::bench {
 namespace {
 
-/// A relay with the production preset marks this many rows as delivered at a time, and maintenance deletes as many.
+/// By default a relay marks this many rows as delivered at a time, and maintenance deletes as many.
 constexpr std::uint64_t kRowsPerStep = 1000;
 
 /// The samples have nothing that would need escaping.

@@ -28,7 +28,7 @@ class MysqlServer final : public DatabaseServer {
     const auto row = admin_connection().query("SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin").front();
     return {{"server", row[0]},
             {"flush", "innodb_flush_log_at_trx_commit=" + row[1] + ", log_bin=" + row[2]},
-            {"indexes", mysql_options(url_, {}).full_indexes ? "full, and lean with a preset" : "lean"}};
+            {"indexes", mysql_options(url_, {}).full_indexes ? "full" : "lean"}};
   }
 
   [[nodiscard]] double cycle_speedup_goal() const override {

@@ -103,7 +103,7 @@ class PostgresServer final : public DatabaseServer {
     const auto setting = [&](const std::string& name) { return client.query("SHOW " + name).front().front(); };
     return {{"server", "PostgreSQL " + setting("server_version")},
             {"flush", "fsync=" + setting("fsync") + ", synchronous_commit=" + setting("synchronous_commit")},
-            {"indexes", postgres_options(url_, {}).full_indexes ? "full, and lean with a preset" : "lean"}};
+            {"indexes", postgres_options(url_, {}).full_indexes ? "full" : "lean"}};
   }
 
   [[nodiscard]] double cycle_speedup_goal() const override { return 1.1; }

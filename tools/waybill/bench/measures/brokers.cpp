@@ -46,6 +46,7 @@ double bare_client_rate(const Url& url, std::size_t count) {
 
 std::filesystem::path store_with_backlog(Context& context, std::size_t count) {
   std::filesystem::path file = context.new_store("broker");
+  context.store.use_unordered_claims(file);  // The bare client and the store alone keep no order either.
   fill(file, {RowKind::pending, 1, count});
   return file;
 }
@@ -109,7 +110,7 @@ double measure_in_flight_limit(Context& context, const Url& url, std::size_t win
   }
   Measurement& line = context.add_measurement(compare_rates("brokers", "relay to " + title, ours, bounds,
                                                             "the slower of bare client and store", at_least(0.8)));
-  line.note = formatted("against the slower of the bare client (%ld/s) and the store alone (%ld/s)",
+  line.note = formatted("unordered claims, against the slower of the bare client (%ld/s) and the store alone (%ld/s)",
                         std::lround(median(bare)), std::lround(store_rate));
   line.details = {{"bare_client_rate", median(bare)}, {"store_rate", store_rate}};
   return megabytes;

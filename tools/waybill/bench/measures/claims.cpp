@@ -67,7 +67,8 @@ void report_claim_latency(Context& context, const BenchStoreFactory& store, bool
     context.progress("claims: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
     ClaimTimes ours_round;
     ClaimTimes naive_round;
-    time_waybill_claims(*repository, claim_request(kClaimBatchSize), context.sizes.claims_per_round, ours_round);
+    time_waybill_claims(*repository, unordered_claim_request(kClaimBatchSize), context.sizes.claims_per_round,
+                        ours_round);
     time_baseline_claims(loop, context.sizes.claims_per_round, naive_round);
     ratios.push_back(median(naive_round.latencies_ms) / median(ours_round.latencies_ms));
     ours.latencies_ms.insert(ours.latencies_ms.end(), ours_round.latencies_ms.begin(), ours_round.latencies_ms.end());
@@ -98,7 +99,7 @@ void create_blocking_failed_events(Context& context, IEventRepository& repositor
   }
   flush_batch(repository, batch);
   for (;;) {
-    const ClaimResult claimed = repository.claim(claim_request(kFixtureBatchSize));
+    const ClaimResult claimed = repository.claim(unordered_claim_request(kFixtureBatchSize));
     if (claimed.events.empty()) return;
     std::vector<Settlement> outcomes = delivered_settlements(claimed.events);
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
@@ -187,8 +188,7 @@ void measure_ordered_claim(Context& context) {
   {
     // No ordered relay has run on this store yet, so no saved cursor helps this one.
     const auto repository = context.store.open(file);
-    ClaimRequest request = claim_request(kClaimBatchSize);
-    request.ordering = Ordering::aggregate;
+    const ClaimRequest request = ordered_claim_request(kClaimBatchSize);
     context.progress("ordered claim: ours");
     time_waybill_claims(
         *repository, request,

@@ -39,12 +39,12 @@ std::string with_replaced(std::string text, const std::string& from, const std::
   return text.replace(text.find(from), from.size(), to);
 }
 
-/// A store with the preset, whose subscriptions are those of the manual's recipe, and the webhooks that they name.
+/// A store whose subscriptions are those of the manual's recipe, and the webhooks that they name.
 class CustomerFixture {
  public:
   CustomerFixture(Context& context, std::size_t count, bool has_trouble, Duration max_age)
       : context_(context), customer_count_(count), has_faulty_webhooks_(has_trouble) {
-    context.store.create_with_preset(file_);
+    context.store.create(file_);
     store_ = context.store.open(file_);
     const MemberMatch tenant = MemberMatch::parse("headers.tenant=" + customer_name(0));
     static_cast<void>(Subscriptions(*store_).add(

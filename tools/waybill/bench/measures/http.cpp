@@ -125,7 +125,7 @@ double delivery_rate(ITransport& transport, std::span<const Event> events) {
 /// Drains a new store to `nginx`, or to a NullTransport if that is nullptr.
 double drain_store(Context& context, const LoopbackServer* nginx, std::size_t events) {
   const std::filesystem::path file = context.workspace.unique_path("http");
-  context.store.create_with_preset(file);
+  context.store.create(file);
   const auto repository = context.store.open(file);
   for (std::size_t done = 0; done < events; done += kRelayBatchSize)
     static_cast<void>(repository->append(context.generator.next_events(kRelayBatchSize)));
@@ -181,9 +181,9 @@ void measure_http(Context& context) {
                                              "bare libcurl multi, the same request again and again", 0.8));
   context.add_measurement(compare_http_rates("HTTP to nginx, mode=batch", rates.batch_mode, rates.one_per_request,
                                              "an event a request", 8));
-  context.add_measurement(compare_http_rates("a relay with the preset to nginx, an event a request",
-                                             rates.through_relay, rates.slower_of_store_and_http,
-                                             "the slower of store and transport alone", 0.75));
+  context.add_measurement(compare_http_rates("a relay to nginx, an event a request", rates.through_relay,
+                                             rates.slower_of_store_and_http, "the slower of store and transport alone",
+                                             0.75));
 }
 
 }  // namespace waybill::bench

@@ -68,7 +68,7 @@ ContentionResult waybill_contention(const Context& context, const std::filesyste
     const auto outcomes = std::make_shared<std::vector<Settlement>>();
     return [repository, outcomes](double& milliseconds) {
       const auto start = steady_clock::now();
-      const ExchangeResult result = repository->exchange(*outcomes, claim_request(100));
+      const ExchangeResult result = repository->exchange(*outcomes, unordered_claim_request(100));
       milliseconds = 1e3 * seconds_since(start);
       *outcomes = delivered_settlements(result.claimed.events);
       if (outcomes->empty()) repository->wait_for_work(std::chrono::milliseconds(100));

@@ -37,7 +37,7 @@ ProgramRun run_drain_command(Context& context, const std::filesystem::path& file
   const std::filesystem::path errors = context.workspace.folder() / "relay-errors.txt";
   const ProgramRun run = run_program(
       {context.program(), "relay", "--store", context.store.url_of(file), "--to", "stdout:", "--drain", "--overlap",
-       "--owner", claim_request(kClaimBatchSize).owner, "--batch", std::to_string(kClaimBatchSize)},
+       "--owner", unordered_claim_request(kClaimBatchSize).owner, "--batch", std::to_string(kClaimBatchSize)},
       output, errors);
   if (run.exit_status != 0)
     throw std::runtime_error("waybill relay ended with status " + std::to_string(run.exit_status) + ": " +
@@ -56,6 +56,7 @@ void measure_relay(Context& context) {
   const std::uint64_t events = context.sizes.drain_events;
   context.workspace.require_free_space(events * 3'000);
   const std::filesystem::path file = context.new_store("relay");
+  context.store.use_unordered_claims(file);
   const std::filesystem::path own = context.workspace.unique_path("relay-own");
   context.progress("relay: writing " + std::to_string(events) + " pending rows");
   fill(file, {RowKind::pending, 1, events});
@@ -70,7 +71,8 @@ void measure_relay(Context& context) {
   remove_database(own);
 
   const double rate = static_cast<double>(events) / run.seconds;
-  Measurement& line = context.add_measurement({"relay", "relay --overlap to a file", "events/s", rate, at_least(0.9)});
+  Measurement& line = context.add_measurement(
+      {"relay", "relay --overlap to a file, unordered claims", "events/s", rate, at_least(0.9)});
   // The harmonic mean is the rate over both baseline runs together, since they have the same number of events.
   line.baseline_value = 2 / (1 / before + 1 / after);
   line.baseline_label = "the store's own claim and settle rate, before and after";

@@ -33,13 +33,13 @@ void measure_restart(Context& context, const std::string& name, const std::files
   context.progress("ordered claims after a restart");
   for (std::size_t done = 0; done < kClaimsAfterRestart; done += 10)
     static_cast<void>(context.store.open(file)->append(context.generator.next_events(10 * kClaimBatchSize)));
-  ClaimRequest request = claim_request(kClaimBatchSize);
-  request.ordering = Ordering::aggregate;
+  const ClaimRequest request = ordered_claim_request(kClaimBatchSize);
   const auto start = std::chrono::steady_clock::now();
   const auto store = context.store.open(file);
   const double opening = 1e3 * seconds_since(start);
   const std::vector<double> ordered = batch_claim_times_ms(*store, request);
-  const std::vector<double> unordered = batch_claim_times_ms(*context.store.open(file), claim_request(kClaimBatchSize));
+  const std::vector<double> unordered =
+      batch_claim_times_ms(*context.store.open(file), unordered_claim_request(kClaimBatchSize));
 
   context.add_measurement({name, "first event after a restart", "ms", opening + ordered.front(), below(300)});
   Measurement& later = context.add_measurement(

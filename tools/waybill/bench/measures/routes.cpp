@@ -60,7 +60,8 @@ double rate_of_healthy_routes(Context& context, std::size_t each, bool is_fourth
   DeliveryCounters shared;
   shared.is_fourth_route_hanging = is_fourth_route_hanging;
   RunnerOptions options;
-  options.relay.claim = claim_request(kClaimBatchSize);
+  // With order, the route that hangs would rightly hold up the aggregates that it shares with the others.
+  options.relay.claim = unordered_claim_request(kClaimBatchSize);
   options.workers.assign(kTopics.size(), 1);
   NoTelemetry telemetry;
   RelayRunner runner([&] { return context.store.open(file); },
@@ -96,9 +97,9 @@ void measure_routes(Context& context) {
     beside.push_back(rate_of_healthy_routes(context, each, true));
   }
   const std::string other = "the three beside a fourth that takes its events";
-  context.add_measurement(compare_rates("routes", "three routes beside one that hangs", beside, alone, other,
-                                        at_least(0.9),
-                                        "against " + other + "; " + std::to_string(each) + " events each"));
+  context.add_measurement(
+      compare_rates("routes", "three routes beside one that hangs", beside, alone, other, at_least(0.9),
+                    "against " + other + "; " + std::to_string(each) + " events each, without order"));
 }
 
 }  // namespace waybill::bench

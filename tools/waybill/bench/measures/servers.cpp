@@ -55,7 +55,7 @@ std::size_t settle_all(IEventRepository& repository, const ClaimRequest& request
 }
 
 ClaimRequest claim_request_for_owner(const std::string& owner) {
-  ClaimRequest request = claim_request(kClaimBatchSize);
+  ClaimRequest request = unordered_claim_request(kClaimBatchSize);
   request.owner = owner;
   return request;
 }
@@ -133,7 +133,7 @@ std::vector<double> time_claims(Context& context, IEventRepository& repository, 
     check_interrupt();
     static_cast<void>(repository.append(context.generator.next_events(kClaimBatchSize)));
     const auto start = steady_clock::now();
-    const ClaimResult claimed = repository.claim(claim_request(kClaimBatchSize));
+    const ClaimResult claimed = repository.claim(unordered_claim_request(kClaimBatchSize));
     times.push_back(seconds_since(start) * 1e3);
     static_cast<void>(repository.settle(delivered_settlements(claimed.events)));
   }

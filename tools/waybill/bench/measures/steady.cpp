@@ -1,4 +1,4 @@
-// The benchmark `steady` measures the rate that a store with a preset can sustain, and how much purging slows an
+// The benchmark `steady` measures the rate that a store can sustain, and how much purging slows an
 // application's commits. The table has a long history, and events are written, delivered, counted and purged at once.
 // The old rows are written in slices of different ages, so that each pass of maintenance can purge exactly one slice.
 //
@@ -159,7 +159,7 @@ Store store_with_history(Context& context, const std::filesystem::path& file, un
   DatabaseServer* const server = context.store.server();
   if (server == nullptr)
     context.workspace.require_free_space(kBytesPerRow * (context.sizes.finished_rows + 2 * rows_per_slice * slices));
-  context.store.create_with_preset(file);
+  context.store.create(file);
   std::uint64_t first = 1;
   const auto add = [&](std::uint64_t count, std::chrono::days age) {
     context.progress("steady: writing the history from row " + std::to_string(first));
@@ -215,14 +215,14 @@ void report_steady_state(Context& context, const SteadyRounds& rounds) {
   line.note =
       formatted("%.2f against %.2f ms, at half the sustained rate", line.details[0].second, line.details[1].second);
   context.add_measurement(compare_rates("steady", "sustained rate with purge-after=1s", rounds.rates_without_history,
-                                        rounds.sustained_rates, "the preset's purge-after", {},
+                                        rounds.sustained_rates, "the default purge-after", {},
                                         "each event is deleted when it has been delivered"));
 }
 
 /// Returns the rate of each round on a store that keeps no history.
 std::vector<double> rates_with_immediate_purge(Context& context) {
   const std::filesystem::path file = context.workspace.unique_path("deleting");
-  context.store.create_with_preset(file);
+  context.store.create(file);
   std::vector<double> rates;
   {
     const Store store = open_store(context.store.url_of(file));

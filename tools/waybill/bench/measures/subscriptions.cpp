@@ -38,7 +38,7 @@ std::filesystem::path subscribed_store(Context& context, std::size_t subscriptio
 
 SubscriptionOptions null_transport_options() {
   SubscriptionOptions options;
-  options.relay.claim = claim_request(kRelayBatchSize);
+  options.relay.claim = ordered_claim_request(kRelayBatchSize);
   options.relay.stopwatch = [] { return Duration{monotonic_ns() / 1000}; };
   options.open = [](const Subscription&, Timestamp) { return std::make_unique<NullTransport>(); };
   return options;

@@ -133,7 +133,7 @@ void measure_faulty_webhook_delay(Context& context) {
     std::array<std::filesystem::path, kFaultScenarios.size()> files;
     for (std::filesystem::path& file : files) {
       file = context.workspace.unique_path("trouble");
-      context.store.create_with_preset(file);
+      context.store.create(file);
     }
     // The relays wait most of the time, so they can run side by side.
     (void)seconds_in_threads(kFaultScenarios.size(), [&](std::size_t at) {

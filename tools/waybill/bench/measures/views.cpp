@@ -49,7 +49,7 @@ BacklogStore make_backlog(Context& context, std::uint64_t rows) {
   const File file = context.new_store("views");
   BacklogStore backlog{file, context.store.url_of(file), {}};
   // Draining the empty store saves its ordered route there, which the monitoring commands then report on.
-  (void)seconds_of_command(context, backlog, {"relay", "--to", "stdout:", "--order", "aggregate", "--drain"});
+  (void)seconds_of_command(context, backlog, {"relay", "--to", "stdout:", "--drain"});
   if (const DatabaseServer* server = context.store.server()) {
     // Each aggregate has 40 consecutive pending rows. The ids are zero-padded, because rows that come in the order of
     // the aggregates' index are written fastest.

@@ -27,7 +27,7 @@ void wait_and_claim(const BenchStoreFactory& store, const std::filesystem::path&
   std::vector<Settlement> outcomes;
   for (;;) {
     const std::int64_t woken = monotonic_ns();
-    const ExchangeResult result = repository->exchange(outcomes, claim_request(100));
+    const ExchangeResult result = repository->exchange(outcomes, unordered_claim_request(100));
     const std::int64_t now = monotonic_ns();
     for (const Event& event : result.claimed.events) {
       const std::uint64_t index = sample_number_of(event.event_no) - kFirstSampleNumber;

@@ -121,10 +121,10 @@ void compare_drains(Context& context, const std::filesystem::path& full, std::si
     ours.push_back(drain_to_subscribers(context, full, subscribers, events, replayed));
   }
   const std::uint64_t percent_replayed = 100 * replayed / (events * subscribers * context.rounds);
-  context.add_measurement(
-      compare_rates("zmq", "a relay with the preset to zmq+pub, " + counted(subscribers, "subscriber"), ours, nobody,
-                    "a relay to a transport that takes everything", at_least(subscribers == 1 ? 0.9 : 0.8),
-                    std::to_string(percent_replayed) + " % came by replay"));
+  context.add_measurement(compare_rates("zmq", "a relay to zmq+pub, " + counted(subscribers, "subscriber"), ours,
+                                        nobody, "a relay to a transport that takes everything",
+                                        at_least(subscribers == 1 ? 0.9 : 0.8),
+                                        std::to_string(percent_replayed) + " % came by replay"));
 }
 
 double replay_rate(Context& context, const std::filesystem::path& full, std::uint64_t events) {
@@ -146,7 +146,7 @@ double replay_rate(Context& context, const std::filesystem::path& full, std::uin
 /// Runs a relay as the command does, until the process is killed.
 void run_relay(const Context& context, const PublisherEndpoints& endpoints, const std::filesystem::path& file) {
   RunnerOptions options;
-  options.relay.claim = claim_request(kRelayBatchSize);
+  options.relay.claim = ordered_claim_request(kRelayBatchSize);
   NoTelemetry telemetry;
   RelayRunner runner([&] { return context.store.open(file); },
                      [&](std::size_t) {
@@ -179,7 +179,7 @@ std::vector<double> delivery_latencies_ms(Context& context, const std::filesyste
 void measure_zmq(Context& context) {
   const std::uint64_t events = context.sizes.drain_events / 10;
   const std::filesystem::path full = context.workspace.unique_path("zmq");
-  context.store.create_with_preset(full);
+  context.store.create(full);
   fill(full, {RowKind::pending, 1, events});
   for (const std::size_t subscribers : {std::size_t{1}, kMaxSubscribers})
     compare_drains(context, full, subscribers, events);
