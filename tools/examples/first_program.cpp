@@ -12,7 +12,7 @@ WAYBILL_EVENT(OrderPlaced, "ORDER_PLACED", customer)
 void announce(const OrderPlaced& order) { std::cout << order.customer << " has placed an order\n"; }
 
 int main() {
-  waybill::HandlerRelay relay(waybill::init_store("sqlite:shop.db?preset=production"));  // creates Waybill's tables
+  waybill::HandlerRelay relay(waybill::init_store("sqlite:shop.db"));  // creates Waybill's tables
   SQLite::Database db("shop.db", SQLite::OPEN_READWRITE);
   waybill::SqliteOutbox::configure(db.getHandle());
 

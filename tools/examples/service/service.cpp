@@ -3,7 +3,7 @@
 //
 // Lines of `ORDER-ID CENTS` on standard input stand for the requests:
 //
-//   service 'mysql://USER:PASSWORD@127.0.0.1/shop?preset=production' < orders.txt
+//   service 'mysql://USER:PASSWORD@127.0.0.1/shop' < orders.txt
 
 #include <array>
 #include <cstdint>

@@ -12,7 +12,7 @@ using shop::OrderPaid;
 using waybill::testing::TestRelay;
 
 TEST_CASE("a payment is announced, unless the order was free") {
-  TestRelay relay({.preset = "production"});
+  TestRelay relay;
   shop::pay(relay, "7", "Ada", 5990);
   shop::pay(relay, "8", "Bob", 0);
   relay.run();
@@ -20,7 +20,7 @@ TEST_CASE("a payment is announced, unless the order was free") {
 }
 
 TEST_CASE("receipts outlast a day without the mail server, and keep their order") {
-  TestRelay relay({.preset = "production"});
+  TestRelay relay;
   bool is_up = false;
   relay.destination().pass_to(make_handler_transport(shop::handlers([&](const std::string&) { return is_up; })));
   shop::pay(relay, "7", "Ada", 1000);
@@ -33,7 +33,7 @@ TEST_CASE("receipts outlast a day without the mail server, and keep their order"
 }
 
 TEST_CASE("a payment without a customer holds up its own order, and no other") {
-  TestRelay relay({.preset = "production"});
+  TestRelay relay;
   relay.destination().pass_to(make_handler_transport(shop::handlers([](const std::string&) { return true; })));
   shop::pay(relay, "7", "", 1000);
   shop::pay(relay, "7", "Ada", 4990);
@@ -44,7 +44,7 @@ TEST_CASE("a payment without a customer holds up its own order, and no other") {
 }
 
 TEST_CASE("a payload that another program has got wrong fails with the field's name") {
-  TestRelay relay({.preset = "production"});
+  TestRelay relay;
   relay.destination().pass_to(make_handler_transport(shop::handlers([](const std::string&) { return true; })));
   relay.append(waybill::new_event("paid-7", {"ORDER", "7"}, "ORDER_PAID", R"({"customer":"Ada","cents":"59.90"})"));
   relay.run();

@@ -34,7 +34,6 @@ services:
     environment:
       <<: *store
       WAYBILL_CREATE_TABLES: "true"
-      WAYBILL_PRESET: production
       WAYBILL_TO: "${DESTINATION:-stdout:}"
     depends_on:
       mariadb: { condition: service_healthy }
