@@ -8,12 +8,12 @@ waybill_sources_in(waybill_backends src/common backups consuming counters positi
 waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_copies_init adopted_delivery_key
   adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_registration adopted_schema adopted_show
   adopted_sql adopted_store adopted_table adopted_values adopted_views)
-waybill_sources_in(waybill_backends src/common/claim claim_passes new_event_cursor refused_rows repetitions saved_cursor
-  write_once_rows)
+waybill_sources_in(waybill_backends src/common/claim claim_passes holding_events new_event_cursor refused_rows
+  repetitions saved_cursor write_once_rows)
 waybill_sources_in(waybill_backends src/common/inbox memory_inbox)
 waybill_sources_in(waybill_backends src/common/rules option_rules)
-waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings init_run schema table_facts
-  table_maker table_shape)
+waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings first_notes init_run schema
+  table_facts table_maker table_shape)
 waybill_sources_in(waybill_backends src/common/times column_times stored_ages time_zone zone_watch)
 waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks removable_row_finder removal_scope)
 waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)

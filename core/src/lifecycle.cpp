@@ -47,7 +47,7 @@ void count_attempt(DeliveryState& state, std::optional<Timestamp> next, std::str
                    AttemptCharge charge = {}) {
   state.retry_count =
       std::min(state.retry_count, std::numeric_limits<std::int32_t>::max() - charge.attempts) + charge.attempts;
-  if (charge.limit > 0) state.max_retry_count = std::max(state.max_retry_count, charge.limit);
+  if (charge.limit > 0) state.max_retry_count = charge.limit;
   // A dead event has no next time, so that one index serves all that will be retried.
   state.next_retry_time = state.retry_count >= state.max_retry_count ? std::nullopt : next;
   state.fail_reason = clip_reason(reason);

@@ -12,7 +12,6 @@ namespace waybill {
 namespace {
 
 using std::chrono::hours;
-using std::chrono::minutes;
 
 constexpr double kDefaultJitter = 0.1;
 constexpr Duration kMaxDelay = hours{24 * 3650};  // ten years: `now + delay` stays far from overflow
@@ -20,7 +19,6 @@ constexpr Duration kMaxWish = hours{24};
 constexpr std::string_view kExponential = "exponential:";
 constexpr std::string_view kJitter = "jitter=";
 constexpr std::string_view kAttempts = "attempts=";
-constexpr std::int32_t kFewestAttempts = 5;  // An event has so many anyway.
 constexpr std::int32_t kMostAttempts = 10'000;
 
 void check_delay(Duration delay, const char* what) {
@@ -71,8 +69,6 @@ RetryPolicy read_delays(std::string_view text, std::string_view delays, double j
 
 }  // namespace
 
-RetryPolicy::RetryPolicy() : delays_{minutes{1}, minutes{5}, minutes{30}, hours{2}} {}
-
 RetryPolicy RetryPolicy::fixed(std::vector<Duration> delays, double jitter) {
   if (delays.empty()) throw ConfigError("retry policy: at least one delay is needed");
   for (const Duration delay : delays) check_delay(delay, "a delay");
@@ -80,6 +76,7 @@ RetryPolicy RetryPolicy::fixed(std::vector<Duration> delays, double jitter) {
   RetryPolicy policy;
   policy.delays_ = std::move(delays);
   policy.jitter_ = jitter;
+  policy.attempts_ = 0;
   return policy;
 }
 
@@ -90,11 +87,11 @@ RetryPolicy RetryPolicy::exponential(Duration base, double factor, Duration cap,
   if (!(factor >= 1 && std::isfinite(factor))) throw ConfigError("retry policy: the factor must be a number from 1");
   check_jitter(jitter);
   RetryPolicy policy;
-  policy.delays_.clear();
   policy.base_ = base;
   policy.factor_ = factor;
   policy.cap_ = cap;
   policy.jitter_ = jitter;
+  policy.attempts_ = 0;
   return policy;
 }
 
@@ -106,8 +103,7 @@ RetryPolicy RetryPolicy::parse(std::string_view text) {
     const std::string_view option = delays.substr(mark + 1);
     if (option.starts_with(kAttempts) && attempts == 0) {
       attempts = detail::parse_number<std::int32_t>(option.substr(kAttempts.size())).value_or(0);
-      if (attempts < kFewestAttempts || attempts > kMostAttempts)
-        fail(text, "attempts must be a number from 5 to 10000");
+      if (attempts < 1 || attempts > kMostAttempts) fail(text, "attempts must be a number from 1 to 10000");
       continue;
     }
     jitter = option.starts_with(kJitter) && !jitter ? parse_number(option.substr(kJitter.size())) : std::nullopt;
@@ -120,17 +116,22 @@ RetryPolicy RetryPolicy::parse(std::string_view text) {
 
 Duration RetryPolicy::total_delay() const {
   Duration total{0};
-  for (int failures = 1; failures < attempts_; ++failures) total += delay(failures, 0);
+  for (int failures = 1; failures < attempt_limit(); ++failures) total += delay(failures, 0);
   return total;
 }
 
-Duration RetryPolicy::delay(int failures, double random) const {
+Duration RetryPolicy::delay(int failures, double random, std::int32_t limit) const {
   const auto made = static_cast<std::size_t>(std::max(failures, 1));
   Duration plain = cap_;
   if (!delays_.empty()) {
     plain = delays_[std::min(made, delays_.size()) - 1];
   } else {
-    const double grown = static_cast<double>(base_.count()) * std::pow(factor_, static_cast<double>(made - 1));
+    const auto base = static_cast<double>(base_.count());
+    double grown = base * std::pow(factor_, static_cast<double>(made - 1));
+    // The first delays of a long policy are short. Five of the default's would be over in four seconds.
+    if (limit > 1 && limit < attempts_ && base > 0)
+      grown = std::max(grown, std::round(base * std::pow(static_cast<double>(cap_.count()) / base,
+                                                         static_cast<double>(made) / (limit - 1))));
     if (base_.count() == 0)
       plain = base_;
     else if (grown < static_cast<double>(cap_.count()))
@@ -140,10 +141,10 @@ Duration RetryPolicy::delay(int failures, double random) const {
   return plain + Duration{static_cast<Duration::rep>(static_cast<double>(plain.count()) * share)};
 }
 
-Timestamp RetryPolicy::next_time(Timestamp now, int failures, double random,
-                                 std::optional<Duration> retry_after) const {
+Timestamp RetryPolicy::next_time(Timestamp now, int failures, double random, std::optional<Duration> retry_after,
+                                 std::int32_t limit) const {
   const Duration wish = std::min(retry_after.value_or(Duration{0}), kMaxWish);
-  return now + std::max(delay(failures, random), wish);
+  return now + std::max(delay(failures, random, limit), wish);
 }
 
 std::string RetryPolicy::to_string() const {

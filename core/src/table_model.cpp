@@ -336,18 +336,14 @@ std::optional<TableModel> chosen_table(std::string_view name, const std::optiona
   return chosen_table("", model);
 }
 
-std::vector<std::int32_t> default_attempts(const std::optional<TableModel>& model) {
-  const std::int32_t usual = NewEvent{}.max_retry_count;
-  if (!model) return {usual};
-  // The table of jobs has a default of its own for an INSERT.
-  if (const TableModel jobs = message_table(); model->table == jobs.table && model->columns == jobs.columns)
-    return {3, usual};
-  std::vector<TableModel> forms = product_layouts(model->layout);
-  forms.push_back(*model);
-  const std::string limit = "max_retry_count";
-  for (const TableModel& form : forms)
-    if (form.columns.contains(limit) || form.paths.contains(limit) || form.constants.contains(limit)) return {};
-  return {usual};
+bool has_own_attempt_limit(const TableModel& model) {
+  // The table of jobs maps the column too, but is Waybill's design.
+  if (const TableModel jobs = message_table(); model.table == jobs.table && model.columns == jobs.columns) return false;
+  std::vector<TableModel> forms = product_layouts(model.layout);
+  forms.push_back(model);
+  return std::any_of(forms.begin(), forms.end(), [limit = std::string("max_retry_count")](const TableModel& form) {
+    return form.columns.contains(limit) || form.paths.contains(limit) || form.constants.contains(limit);
+  });
 }
 
 FixedFields fixed_fields(const TableModel& model) {

@@ -313,7 +313,6 @@ constexpr std::array<Expected, 15> kPlans{{
     {"claim_scheduled", "idx_outbox_new"},
     {"aggregate_run", "idx_outbox_order"},
     {"earlier_unsettled", "idx_outbox_order"},
-    {"earlier_undead", "idx_outbox_order"},
     {"earlier_held", "idx_outbox_held"},
     {"held_run", "idx_outbox_held"},
     {"expired", "idx_outbox_lease"},

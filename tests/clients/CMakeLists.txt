@@ -47,8 +47,8 @@ foreach(language IN LISTS client_languages)
     ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recipes_test.py ${language} ${client_work}/${language})
   client_test(${language}.deliver
     Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/deliver_test.py ${language} ${client_work}/${language})
-  client_test(${language}.preset
-    Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/preset_test.py ${language} ${client_work}/${language})
+  client_test(${language}.schema
+    Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/schema_test.py ${language} ${client_work}/${language})
   if(WAYBILL_WITH_HANDLERS)
     client_test(${language}.handlers
       Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/handlers_test.py ${language} ${client_work}/${language})

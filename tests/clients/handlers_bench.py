@@ -18,7 +18,7 @@ from testkit import Session
 @contextlib.contextmanager
 def new_store(server):
     with empty_database(server) as url:
-        waybill("init", url, "--preset", "production")
+        waybill("init", url)
         with Session(url) as session:
             yield url, session
 

@@ -16,7 +16,7 @@ from unittest import mock
 from urllib.parse import urlsplit
 
 from service import VARIANTS, Service, event, put
-from stores import DIALECTS, PATIENCE, empty_database, eventually, run_sql, servers, waybill
+from stores import DIALECTS, PATIENCE, RULES, empty_database, eventually, make_older_store, run_sql, servers, waybill
 
 QUICK = ["--retry", "50ms", "--lease", "3s", "--recovery", "200ms"]
 HOUR_MS = 3_600_000
@@ -36,8 +36,7 @@ class World(contextlib.ExitStack):
         self.url = self.enter_context(empty_database(server))
 
     def init(self):
-        waybill("init", self.url, "--preset", "production")
-        waybill("rules", self.url, "on-failing=count")  # Otherwise three failures in a row would stop the counting.
+        waybill("init", self.url)
         self.sql(f"CREATE TABLE handled (seq {SERIAL[DIALECTS[self.kind]]}, event_no TEXT, aggregate_id TEXT)")
 
     def sql(self, statement):
@@ -110,12 +109,13 @@ def only_its_own_trouble_makes_an_instance_unready(world):
 def outcomes_and_inbox(world):
     world.init()
     world.sql("INSERT INTO biz_event_inbox (consumer, event_no) VALUES ('billing', 'known')")
-    put(world.url, [event("late", 1, {"fail_until": 3}), event("behind", 1), event("known"),
-                    event("refused", payload={"reject": "no such\ncustomer"}),
+    put(world.url, [event("late", 1, {"fail_until": 3}), event("behind", 1), event("known")])
+    service = world.start(inbox="billing", arguments=["--retry", "50ms;attempts=5"])
+    service.expect(lambda: all(map(world.is_delivered, ("behind", "known"))), "the deliveries")
+    # These come later, because the relay stops counting attempts when three events have failed in a row.
+    put(world.url, [event("refused", payload={"reject": "no such\ncustomer"}),
                     event("hopeless", payload={"fail_until": 9}, max_retry_count=2)])
-    service = world.start(inbox="billing", arguments=["--retry", "50ms"])
-    service.expect(lambda: all(map(world.is_delivered, ("behind", "known")))
-                   and all(map(world.is_dead, ("refused", "hopeless"))), "all outcomes")
+    service.expect(lambda: all(map(world.is_dead, ("refused", "hopeless"))), "the deaths")
     assert [service.attempts(no) for no in ("late", "behind", "known", "refused", "hopeless")] == [
         [1, 2, 3], [1], [], [1], [1, 2]], service.heard["event"]
     assert world.handled() == ["late", "behind"], "the work of a failed attempt must be rolled back"
@@ -211,6 +211,16 @@ def messages_in_new_tables(world):
     for service in services:
         service.stop()
     assert [one["aggregate_id"] for service in services for one in service.heard["event"]] == ["7"]
+
+
+def create_tables_gives_rules_only_to_a_new_store(world):
+    assert world.drain(create_tables=True) == []
+    assert "preset production" in waybill("rules", world.url)
+    with empty_database("") as older:
+        make_older_store(older)
+        put(older, [event("old")])
+        assert world.drain(store=older, create_tables=True) == ["old"]
+        assert run_sql(older, f"SELECT name FROM {RULES}") == ""
 
 
 def rejection_spares_the_next_handler(world):
@@ -405,7 +415,17 @@ def kills(world):
             services[at].kill()
             services[at] = world.start(inbox="billing", mode="quiet")
     put(world.url, events[len(victims) * share - 1:])
-    eventually(lambda: world.undelivered() == 0, "the rest")
+
+    def is_done():
+        if world.undelivered() == 0:
+            return True
+        # The last events may all fail. Their attempts then count, and so grow, only while other events are delivered.
+        events.append(event(f"e{len(events)}", "steady"))
+        put(world.url, events[-1:])
+        eventually(lambda: world.is_delivered(events[-1]["event_no"]), "an event that does not fail")
+        return False
+
+    eventually(is_done, "the rest")
     for service in services:
         service.ready().stop()
     written, seen = defaultdict(list), defaultdict(list)
@@ -429,7 +449,7 @@ def plan(language, variant, kinds):
     for case in (events_arrive_whole, other_events_wait, failed_starts, stop_finishes_what_has_begun,
                  relay_is_restarted, fatal_event_ends_dead, retry_later_costs_no_attempt, dependency_pauses_its_type,
                  rejection_spares_the_next_handler, drain_fails_beside_a_relay_or_when_late,
-                 only_its_own_trouble_makes_an_instance_unready,
+                 only_its_own_trouble_makes_an_instance_unready, create_tables_gives_rules_only_to_a_new_store,
                  *([late_success_of_a_silent_service] if blocks else [time_limit, long_job_holds_no_other])):
         yield case, "sqlite"
     if (language, variant) == ("python", "plain"):  # These try the relay, and not the package.

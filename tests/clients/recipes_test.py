@@ -44,7 +44,7 @@ def line_of(number: str, body: bytes) -> str:
 
 
 class Outbox:
-    """A store with some events. It has no preset, so a 4xx makes an event dead."""
+    """A store with some events."""
 
     def __init__(self, store: str, url: str, bodies: dict[str, bytes]) -> None:
         self.store, self.url, self.bodies = store, url, bodies

@@ -15,6 +15,7 @@ from testkit import PATIENCE, eventually  # noqa: E402,F401
 
 KINDS = ("sqlite", "mariadb", "mysql9", "postgres")
 DIALECTS = {"sqlite": "sqlite", "mariadb": "mysql", "mysql9": "mysql", "postgres": "postgres"}
+RULES = "waybill_note WHERE name LIKE 'rules%'"
 
 
 def waybill(verb, url, *words):
@@ -42,6 +43,17 @@ def run_sql(url, sql):
                    "--batch", "--skip-column-names", f"--execute={sql}", parts.path[1:]]
     # A list of sessions shows other tests' statements, which may be cut within a character.
     return subprocess.check_output(command, encoding="utf-8", errors="replace", timeout=PATIENCE).strip()
+
+
+def make_older_store(url):
+    """Creates a store as a plain `init` of an earlier release left it: no rules, and 5 attempts by default."""
+    waybill("init", url)
+    run_sql(url, f"DELETE FROM {RULES}")
+    if url.startswith("sqlite"):
+        run_sql(url, "PRAGMA writable_schema = ON; UPDATE sqlite_master "
+                     "SET sql = replace(sql, 'DEFAULT 40', 'DEFAULT 5') WHERE name = 'biz_outbox_event'")
+    else:
+        run_sql(url, "ALTER TABLE biz_outbox_event ALTER COLUMN max_retry_count SET DEFAULT 5")
 
 
 def servers():

@@ -136,7 +136,7 @@ class Round:
         for _, event, before, after in self.committed:
             one = by_number[event["event_no"]]
             name, due = event["event_no"], one["not_before_ms"]
-            if "event_payload" in event and self.kind != "mysql9":  # MySQL's JSON type rewrites the text.
+            if "event_payload" in event and self.kind != "mysql9 json":  # MySQL's JSON type rewrites the text.
                 self.check(f"the bytes of {name}", one["event_payload"], event["event_payload"])
             if "delay_ms" in event:
                 self.check(f"the delay of {name}", before - 5 <= (due or 0) - event["delay_ms"] <= after + 5, True)
@@ -147,7 +147,7 @@ class Round:
                 shown = shown.get("event", shown)
                 self.check(f"the stored time of {name}", milliseconds(shown["next_retry_time"]), due)
                 self.check(f"the remark of {name}", shown["remark"], event.get("remark"))
-                self.check(f"the attempts of {name}", shown["max_retry_count"], event.get("max_retry_count", 5))
+                self.check(f"the attempts of {name}", shown["max_retry_count"], event.get("max_retry_count", 40))
 
     def check_delivered(self):
         delivered = drain(self.url)
@@ -194,14 +194,15 @@ class Round:
             if not answer.get("cannot_tell") and "no transaction" not in answer.get("error", ""):
                 self.faults.append(f"{op} outside a transaction: {answer}")
 
-    def run(self, only_times=False):
+    def run(self, only=None):
+        """Plays all cases and the further checks, or else the cases that the function `only` picks."""
         for index, case in enumerate(VECTORS["cases"]):
-            if self.kind in case.get("on", [self.kind]) and (not only_times or is_about_times(case)):
+            if self.kind in case.get("on", [self.kind]) and (not only or only(case)):
                 self.play(case, f"{self.prefix}-{index}")
         if not self.faults:  # Otherwise these checks would only stumble over the events that are missing.
             self.check_stored()
             delivered = self.check_delivered()
-            if not only_times:
+            if not only:
                 self.check_archived(delivered)
                 self.check_long_list()
                 self.check_outside_a_transaction()
@@ -259,11 +260,24 @@ def rounds_on(kind, url, agents, drivers, first_driver):
             agent.start()
         for place, agent in enumerate(agents):
             agent.do("connect", driver=driver, url=url)
-            yield f"{driver} in {ZONES[place]}", Round(agent, kind, url, next(numbers)).run(place != index % 2)
+            only = None if place == index % 2 else is_about_times
+            yield f"{driver} in {ZONES[place]}", Round(agent, kind, url, next(numbers)).run(only)
     for zone, agent in zip(STORE_ZONES if DIALECTS[kind] == "mysql" else (), agents, strict=False):
         waybill("init", f"{url}?time_zone={zone}")
         agent.do("connect", driver=drivers[-1], url=url)
-        yield f"{drivers[-1]} on tables in {zone}", Round(agent, kind, url, next(numbers)).run(only_times=True)
+        yield f"{drivers[-1]} on tables in {zone}", Round(agent, kind, url, next(numbers)).run(is_about_times)
+    if DIALECTS[kind] == "mysql":
+        yield from rounds_on_json_columns(kind, url, agents[0], drivers)
+
+
+def rounds_on_json_columns(kind, server, agent, drivers):
+    """Older tables have such columns. The first driver meets all cases, and the others those that name a database."""
+    with empty_database(server) as url:
+        waybill("init", f"{url}?payload=json")
+        for index, driver in enumerate(drivers):
+            agent.do("connect", driver=driver, url=url)
+            only = (lambda case: "on" in case) if index > 0 else None
+            yield f"{driver} on JSON columns", Round(agent, f"{kind} json", url, f"j{index}").run(only)
 
 
 def main():

@@ -289,9 +289,8 @@ TEST_CASE_METHOD(Blaming, "an event that keeps failing as the probe is reschedul
 
 TEST_CASE_METHOD(Blaming,
                  "a few poison events delay a good one by only a few probes each, with any number of workers") {
-  options.probes_in_proportion = GENERATE(false, true);
   const int workers = GENERATE(1, 4);
-  CAPTURE(options.probes_in_proportion, workers);
+  CAPTURE(workers);
   options.claim.limit = 1;
   const auto gate = std::make_shared<Gate>(BreakerOptions::parse("1s"));
   std::deque<Relay> relays;
@@ -312,11 +311,10 @@ TEST_CASE_METHOD(Blaming,
   }
   CHECK(destination->delivered == Names{"good"});
   // Claims take turns among new, delayed and failed events, so every third probe at least is a new event.
-  CHECK(destination->calls <= 3 * (4 * (options.probes_in_proportion ? 1U : 3U) + 1));
+  CHECK(destination->calls <= 3 * (4 + 1));
 }
 
 TEST_CASE_METHOD(Blaming, "a good event gets past a poison one in its batch even if another store does the probing") {
-  options.probes_in_proportion = GENERATE(false, true);
   destination->answer = [](std::span<const Event> events) {
     const bool has_bad =
         std::any_of(events.begin(), events.end(), [](const Event& one) { return one.event_no == "bad"; });

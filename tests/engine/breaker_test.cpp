@@ -57,10 +57,9 @@ TEST_CASE("pauses are read from a text") {
     REQUIRE_THROWS_AS(BreakerOptions::parse(text), ConfigError);
 }
 
-TEST_CASE("circuit breaker pauses that the user has configured double each time, whatever the store's rules") {
+TEST_CASE("circuit breaker pauses that the user has configured double each time") {
   const auto fourth_pause = [](BreakerOptions options) {
     Gate gate(options);
-    gate.set_probing({.in_proportion = true});
     Timestamp now = kNow;
     for (int probe = 0; probe < 3; ++probe) sit_out_a_pause(gate, now);
     return sit_out_a_pause(gate, now);

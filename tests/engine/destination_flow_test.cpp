@@ -31,7 +31,7 @@ class WithEndpoints {
     return described;
   }
 
-  const FlowSettings settings{{}, {true, true, true}};
+  const FlowSettings settings{};
   DestinationFlow flow;
 
  private:
@@ -64,7 +64,6 @@ TEST_CASE_METHOD(WithEndpoints, "with 10,000 endpoints in trouble, these stay kn
 
 TEST_CASE("a gate ignores the end of failures that were recorded for another kind of endpoint") {
   Gate gate;
-  gate.set_probing({.while_failing = true});
   LockedGate(gate).flow().find_or_add(unit_of_topic("orders"))->merge_stored_failure_run({kNow, kNow, true});
   LockedGate(gate).end_failure_run({{.event_type = true}, {{}, "orders", {}}}, kNow);
   CHECK(gate.state().failing_since == kNow);

@@ -9,8 +9,6 @@ namespace {
 
 class WithStoredRun : public Engine {
  protected:
-  WithStoredRun() { gate->set_probing({.while_failing = true}); }
-
   [[nodiscard]] EndpointFailureRun failing_now(FailureUnit unit = {}) const {
     return {std::move(unit), {clock->now(), clock->now(), true, 0, clock->now()}};
   }
@@ -61,18 +59,6 @@ TEST_CASE_METHOD(WithStoredRun, "failures that were stored for an earlier URL of
   look_for(1s);
   REQUIRE(stored_runs().size() == 1);
   CHECK(stored_runs().front().unit == of_topic);
-}
-
-TEST_CASE_METHOD(WithStoredRun, "a relay that does not wait for failing destinations ignores their stored failures") {
-  gate->set_probing({});
-  store_runs({failing_now()});
-  follow_and_count_searches();
-  look_for(10s);
-  CHECK_FALSE(gate->is_failing());
-  LockedGate(*gate).whole_destination().merge_stored_failure_run(failing_now().run);
-  watch.expect_news();
-  look_for(10s);
-  CHECK(searches == 0);
 }
 
 TEST_CASE_METHOD(WithStoredRun,

@@ -81,7 +81,7 @@ class Flowing {
   [[nodiscard]] std::size_t rate() const { return limits().at(0).value; }
 
   const RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
-  FlowSettings settings{{}, {true, true, true}, &policy, 10s};
+  FlowSettings settings{{}, &policy, 10s};
   FlowControl flow;
   Timestamp now{kNow};
   std::uint64_t number{0};

@@ -115,16 +115,9 @@ TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after 
   CHECK(flow.take_retry_after(event) == Timestamp{});
 }
 
-TEST_CASE_METHOD(Flowing, "without a preset, a refusal pauses an endpoint, but an often refused event waits alone") {
-  settings.probing_rules = {};
+TEST_CASE_METHOD(Flowing, "an often refused event waits alone, and longer each time") {
   const Event bad = fresh();
-  const Sent earlier = begin(fresh());
-  send(bad, refusal(1min));
-  end(earlier);
-  CHECK(flow.pause_end() == now + 1min);
-  CHECK_FALSE(flow.uncharged_retry_delay(bad, refusal(1min), settings));
-  flow.try_now(now);
-  CHECK(flow.claim_limit(now) == 1);
+  send(bad, refusal());
   send_new(1);
   for (const Duration wait : {1500ms, 2250ms, 3375ms}) {
     send(bad, refusal());
@@ -260,11 +253,6 @@ TEST_CASE_METHOD(Flowing, "three scheduled events, or three with their own max_r
 TEST_CASE_METHOD(Flowing, "claims for a healthy endpoint set no timer") {
   flow.note_claim(now, settings);
   CHECK_FALSE(flow.down_expires_at());
-}
-
-TEST_CASE_METHOD(Flowing, "without a preset, an event whose refusals were forgotten keeps its due time") {
-  settings.probing_rules = {};
-  CHECK_FALSE(flow.uncharged_retry_delay(fresh(), doubtful(), settings));
 }
 
 TEST_CASE_METHOD(Flowing, "failures recorded by another relay throttle this relay's retries until a success") {

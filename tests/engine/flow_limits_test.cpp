@@ -108,9 +108,8 @@ TEST_CASE_METHOD(Flowing, "a slow start that a queue has stopped becomes a limit
   CHECK(limits() == Limits{{"", "queueing", 4}});
 }
 
-TEST_CASE_METHOD(Flowing, "there is no slow start without a preset, or for a sender without a timeout") {
-  SECTION("no preset") { settings.probing_rules = {}; }
-  SECTION("no timeout") { settings.timeout = 0s; }
+TEST_CASE_METHOD(Flowing, "there is no slow start for a sender without a timeout") {
+  settings.timeout = 0s;
   (void)begin(fresh());
   CHECK(wait_beside(999) == 0s);
 }

@@ -49,7 +49,6 @@ TEST_CASE("a gate lets all through, and says what is known of its destination") 
 
 TEST_CASE("a relay does not leave its events to others because one of its own workers is claiming") {
   Gate gate;
-  gate.set_probing({.in_proportion = true});
   (void)send(gate, kNow, Outcome::unavailable("refused"));
   (void)send(gate, kNow + 1s);  // Claims now ramp up, so one worker at a time gets a pass.
   Outcome timeout = Outcome::unavailable("no answer");

@@ -11,8 +11,6 @@ namespace {
 class Probed : public Subscribing {
  protected:
   Probed() {
-    options.waits_while_failing = options.probes_in_proportion = true;
-    settings.relay.waits_while_failing = settings.relay.probes_in_proportion = true;
     settings.retry = policy;
     destination->answer = [this](std::span<const Event> events) {
       return answer_each(events, [this](const Event& event) {

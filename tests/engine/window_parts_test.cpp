@@ -9,11 +9,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A window of four slots for a route with a preset.
+/// A window of four slots.
 class BareWindow {
  protected:
   BareWindow() {
-    route.gate->set_probing({true, true, true});
     throttle.set_time_at_stopwatch_zero(kNow);
     window.set_slots(4);
   }

@@ -283,7 +283,7 @@ TEST_CASE_METHOD(Ruled,
 }
 
 TEST_CASE_METHOD(Ruled, "with a preset, an event whose table allows five attempts is dead only after three days") {
-  traits.default_attempts.clear();
+  traits.has_own_attempt_limit = true;
   (void)change_rules(*store, {{"preset", "production"}});
   append_numbered({"E1"});
   answer = [](const Event&) { return Outcome::retry("HTTP 500"); };

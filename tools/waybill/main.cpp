@@ -128,7 +128,7 @@ void print_overview() {
   print_line(kConventions);
   print_line(R"(
 Example:
-  waybill init  --store sqlite:events.db --preset production
+  waybill init  --store sqlite:events.db
   waybill put   --store sqlite:events.db events.ndjson
   waybill relay --store sqlite:events.db --to stdout: --drain
   waybill stats --store sqlite:events.db)");

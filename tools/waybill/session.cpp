@@ -103,11 +103,11 @@ void Session::add_otlp_option(CLI::App& app) {
 }
 
 void Session::add_preset_option(CLI::App& app) {
-  add_choice(app, "--preset", common.preset, "PRESET", std::string{kPresets},
-             app.get_option_no_throw("--create-tables") == nullptr
-                 ? "production or device: a named set of recommended rules, which the store keeps"
-                 : "production or device: the recommended rules that --create-tables gives to a new store; see "
-                   "`waybill rules`");
+  add_choice(
+      app, "--preset", common.preset, "PRESET", std::string{kPresets},
+      app.get_option_no_throw("--create-tables") == nullptr
+          ? "production or device: a named set of rules, which the store keeps; default for new tables: production"
+          : "production or device: the rules that --create-tables gives to a new store; default: production");
 }
 
 std::unique_ptr<Observer> Session::observer() const {

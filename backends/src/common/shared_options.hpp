@@ -13,7 +13,7 @@ inline constexpr OptionSpec kTableOption{
     "cap, masstransit), or the table that [table] in --config describes"};
 inline constexpr OptionSpec kPresetOption{
     "preset", OptionType::choice, "",
-    "init: recommended settings for a service or a small device, which the store keeps for all processes", kPresets};
+    "init: a set of rules, which the store keeps for all processes; new tables get production by default", kPresets};
 inline constexpr OptionSpec kLayoutOption{
     "layout", OptionType::text, "",
     "the built-in layout of your table, such as debezium; `table` then gives the table's real name"};
@@ -33,7 +33,7 @@ void read_shared_options(const Url& url, const Options& given, const OpenContext
   if (options.table && given.text("existing") == "skip") options.table->skip_existing = true;
   options.preset = given.text("preset");
   for (const auto& option : url.query) options.named.push_back(option.first);
-  options.full_indexes = given.text("indexes") == "full" && (options.preset.empty() || given.given("indexes"));
+  options.full_indexes = given.text("indexes") == "full";
   options.attempts = static_cast<std::uint32_t>(given.integer("attempts"));
   options.time_zone = given.text("time_zone");
   (void)TimeZone::find_or_throw(options.time_zone);

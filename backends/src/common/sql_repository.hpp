@@ -12,6 +12,7 @@
 #include "common/queries.hpp"
 #include "common/requests.hpp"
 #include "common/rollup.hpp"
+#include "common/schema/first_notes.hpp"
 #include "common/subscription_tables.hpp"
 #include "common/times/stored_ages.hpp"
 #include "common/times/time_zone.hpp"
@@ -46,7 +47,13 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
 
  public:
   explicit SqlRepository(const typename Store::Options& options)
-      : StoreServices(static_cast<IEventRepository&>(*this)), store_(options), times_(times_of(store_, options.mode)) {}
+      : StoreServices(static_cast<IEventRepository&>(*this)), store_(options), times_(times_of(store_, options.mode)) {
+    const auto read_note = [&] {
+      return store_.guarded("note", [&] { return store_.table().note(notes::kFormerAttempts); });
+    };
+    former_default_attempts_ = former_default_attempts(
+        options.table, tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::corrupt}, read_note));
+  }
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override { return append_batch({events}); }
   std::vector<AppendResult> append_if_room(std::span<const NewEvent> events) override {
@@ -182,6 +189,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   }
   [[nodiscard]] StoreTraits store_traits() const override {
     StoreTraits traits = store_.traits();
+    traits.former_default_attempts = former_default_attempts_;
     traits.may_have_local_times = may_have_local_times_;
     return traits;
   }
@@ -357,8 +365,8 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   /// Supplies the parts of the subscription tables that depend on the database.
   class StoreSubscriptionTables final : public SqlSubscriptionTables {
    public:
-    StoreSubscriptionTables(Store& store, StoreTimeFormat& times)
-        : SqlSubscriptionTables(store), store_(store), times_(times) {}
+    StoreSubscriptionTables(Store& store, StoreTimeFormat& times, const FormerDefaultAttempts& former)
+        : SqlSubscriptionTables(store), store_(store), times_(times), former_(former) {}
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
@@ -367,12 +375,14 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
       std::vector<Event> events = list_events(store_, filter, page);
       times_.correct_time_units(events);
+      for (Event& event : events) event.max_retry_count = former_.limit_of(event.id, event.max_retry_count);
       return with_duplicates_cancelled(store_.table(), std::move(events));
     }
 
    private:
     Store& store_;
     StoreTimeFormat& times_;
+    const FormerDefaultAttempts& former_;
   };
 
   /// Supplies the parts of write-once delivery that depend on the database.
@@ -414,7 +424,8 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   bool may_have_local_times_{!times_->has_only_epoch_times() &&
                              !store_.guarded("time zone", [this] { return times_->is_zone_configured(); })};
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-  StoreSubscriptionTables subscription_tables_{store_, *times_};
+  FormerDefaultAttempts former_default_attempts_;
+  StoreSubscriptionTables subscription_tables_{store_, *times_, former_default_attempts_};
 #endif
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};

@@ -11,6 +11,12 @@ namespace {
 constexpr std::string_view kDead =
     "(publish_status = 3 AND (retry_count >= max_retry_count OR next_retry_time IS NULL))";
 
+// These two are is_scheduled() and holds_aggregate() of lifecycle.hpp. Each dialect spells the times.
+constexpr std::string_view kScheduled =
+    "COALESCE(publish_status = 0 AND retry_count = 0 AND last_publish_time IS NULL "
+    "AND next_retry_time > create_time + {shortest_schedule}, 1 = 0)";
+constexpr std::string_view kHolds = "(NOT {scheduled} OR next_retry_time <= {claim_time})";
+
 std::string number(Status status) { return std::to_string(static_cast<int>(status)); }
 
 std::string guard(const Transition& row) {
@@ -25,6 +31,8 @@ std::string value_of(std::string_view name, std::span<const Substitution> extra)
     if (key == name) return std::string(value);
   if (name == "columns") return std::string(kEventColumns);
   if (name == "dead") return std::string(kDead);
+  if (name == "scheduled") return std::string(kScheduled);
+  if (name == "holds") return std::string(kHolds);
   for (const Status status : kAllStatuses)
     if (to_string(status) == name) return number(status);
   for (const Transition& row : kTransitions) {

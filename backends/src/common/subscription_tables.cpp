@@ -334,7 +334,7 @@ void SqlSubscriptionTables::erase_held(Id subscription, IdList events) {
 }
 
 void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
-  named_statement("held_free").add(micros(now), subscription, micros(Held::kNever)).run();
+  named_statement("held_free").add(micros(now), subscription, micros(now), micros(Held::kNever)).run();
 }
 
 std::size_t SqlSubscriptionTables::restart_held(Id subscription, Timestamp ahead, Timestamp now) {

@@ -118,6 +118,7 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
   const Timestamp at = now();
   MemoryTable& table = db_->table;
   const bool is_allowed = db_->allows(request);
+  table.order_as_of(at);
   Selection selection(table, request, at);
   if (is_allowed) selection.take_all(claim_shares(request.limit, request.retry_percent, next_claim_turn()));
 

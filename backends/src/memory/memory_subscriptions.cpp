@@ -224,7 +224,9 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
   void free_held(Id subscription, Timestamp now) override {
     std::vector<Held> rows = held(subscription, {kNoLimit});
-    std::erase_if(rows, [](const Held& row) { return row.dead || row.due != Held::kNever; });
+    std::erase_if(rows, [&](const Held& row) {
+      return row.dead || (row.due != Held::kNever && (row.due != row.queued || row.due <= now || row.aggregate < 0));
+    });
     for (Held& row : rows) row.due = now;
     put_held(subscription, rows);
   }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "memory/id_set.hpp"
 #include "memory/memory_drop_order.hpp"
@@ -29,7 +30,7 @@ class MemoryTable {
   /// An event keeps its address for as long as its row exists, in the table or outside.
   struct Row {
     Event event;
-    /// The event's entry in unfinished_by_aggregate_, or null if the event is finished or outside the table.
+    /// The event's entry in unfinished_by_aggregate_, or null if it has no place in its aggregate.
     Aggregates::value_type* aggregate{nullptr};
   };
 
@@ -41,6 +42,7 @@ class MemoryTable {
   std::unique_ptr<Row> take(std::int64_t id) {
     Row& row = rows_.at(id);
     index_state(row.event, false);
+    if (!is_final(row.event.publish_status)) drop_order_.update_event(row.event, false);
     index_aggregate(row, false);
     return rows_.take(id);
   }
@@ -54,6 +56,17 @@ class MemoryTable {
     const bool is_changed = change(row->event);
     update_indexes(*row);
     return is_changed ? &row->event : nullptr;
+  }
+
+  /// Call it before a claim. Gives the scheduled events that are due by now their places in their aggregates, and takes
+  /// those back that a clock which was set back has made early again.
+  void order_as_of(Timestamp now) {
+    const Timestamp before = std::exchange(ordered_as_of_, now);
+    for (auto one = scheduled_.upper_bound({std::min(before, now), INT64_MAX});
+         one != scheduled_.end() && (*one).first <= std::max(before, now); ++one) {
+      Row& row = rows_.at((*one).second);
+      index_aggregate(row, holds_aggregate(row.event, now));
+    }
   }
 
   void set_claim_time(std::int64_t id, Timestamp time) { rows_.at(id).event.last_publish_time = time; }
@@ -79,8 +92,14 @@ class MemoryTable {
   [[nodiscard]] const IdsByTime& leases() const { return leases_; }
   [[nodiscard]] const IdSet& dead() const { return dead_; }
   [[nodiscard]] const IdSet& waiting() const { return waiting_; }
-  /// Returns all unsettled events of this event's aggregate. The event itself must be unsettled.
+  /// Returns the unsettled events that hold this event's aggregate, as of order_as_of(). It must be one of them.
   [[nodiscard]] const IdSet& unsettled_beside(std::int64_t id) const { return rows_.at(id).aggregate->second; }
+  /// Returns the last event in progress of each aggregate that has one, by the aggregate's unsettled_beside().
+  [[nodiscard]] std::unordered_map<const IdSet*, std::int64_t> last_leased_by_aggregate() const {
+    std::unordered_map<const IdSet*, std::int64_t> last;
+    for (const auto [until, id] : leases_) last[&unsettled_beside(id)] = std::max(last[&unsettled_beside(id)], id);
+    return last;
+  }
   [[nodiscard]] std::size_t unsettled_count() const { return waiting_.size() + leases_.size(); }
   /// Returns the earliest time of a retry or a delayed event that is later than `time`.
   [[nodiscard]] std::optional<Timestamp> first_due_after(Timestamp time) const {
@@ -113,7 +132,9 @@ class MemoryTable {
   /// Call it when the row is new or has been changed.
   void update_indexes(Row& row) {
     index_state(row.event, true);
-    index_aggregate(row, !is_final(row.event.publish_status));
+    const bool is_unsettled = !is_final(row.event.publish_status);
+    drop_order_.update_event(row.event, is_unsettled);
+    index_aggregate(row, is_unsettled && holds_aggregate(row.event, ordered_as_of_));
   }
 
   /// Adds the row to the indexes its state belongs in, or takes it out.
@@ -154,7 +175,6 @@ class MemoryTable {
           .append(event.aggregate_id);  // Neither may hold a NUL.
       row.aggregate = &*unfinished_by_aggregate_.try_emplace(aggregate_key_scratch_).first;
     }
-    drop_order_.update_event(event, is_unsettled);
     auto& [key, ids] = *row.aggregate;
     set_membership(ids, event.id, is_unsettled);
     update_head_indexes(ids, event.id);
@@ -172,6 +192,7 @@ class MemoryTable {
 
   IdMap<Row> rows_;
   MemoryDropOrder drop_order_;
+  Timestamp ordered_as_of_{Timestamp::min()};
   IdSet fresh_;  ///< Pending events without a due time.
   IdSet dead_;
   IdSet fresh_heads_;

@@ -25,13 +25,16 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
         found.ids.push_back(*id);
     seen_change_count_ = db_.changes;
     if (request.most_blockers == 0) return found;
+    const Timestamp horizon = db_.options.clock->now() + kHoldHorizon;
     const auto add = [&](std::int64_t id) {
       const Event& event = table.at(id);
       if (request.dead_head == DeadHead::block || !is_dead(event))
-        found.blockers.push_back({id, event.aggregate_type, event.aggregate_id});
+        found.blockers.push_back(
+            {id, event.aggregate_type, event.aggregate_id, is_scheduled(event) ? event.next_retry_time : std::nullopt});
     };
     for (const IdsByTime* timed : {&table.leases(), &table.retries(), &table.scheduled()})
-      for (const auto [time, id] : *timed) add(id);
+      for (const auto [time, id] : *timed)
+        if (holds_aggregate(table.at(id), horizon)) add(id);
     for (const std::int64_t id : table.dead()) add(id);
     found.incomplete = found.blockers.size() > request.most_blockers;
     return found;

@@ -42,7 +42,7 @@ Finding order_finding(Statements& statements) {
     return {Level::ok, "order-index", found == indexes.end() ? "see indexes" : "there", {}};
   const auto theirs = applications_table(statements, backends::kOutboxName);
   const auto rules = backends::if_visible([&] { return notes::kRules.read(statements); });
-  const bool keeps_order = rules.value("order") == "aggregate";
+  const bool keeps_order = rules.value("order") != "none";
   return {theirs && !keeps_order ? Level::ok : Level::warning, "order-index",
           "idx_aggregate has no publish_status: a relay that keeps order reads all finished events of an aggregate for "
           "each new one",

@@ -40,10 +40,10 @@ constexpr std::array<OptionSpec, 20> kMysqlOptions{{
     backends::kLayoutOption,
     remote::kConvertOption,
     backends::kMaxPayloadOption,
-    {"indexes", OptionType::choice, "full",
+    {"indexes", OptionType::choice, "lean",
      "init: lean creates the indexes that delivery needs; full adds indexes for searching big tables", "full|lean"},
     remote::kAttemptsOption,
-    {"payload", OptionType::choice, "json",
+    {"payload", OptionType::choice, "text",
      "init: the payload column's type. With json, MySQL reorders keys and rounds long numbers; text keeps the exact "
      "bytes",
      "json|text"},
@@ -123,7 +123,7 @@ MysqlOptions mysql_options(const Url& url, const OpenContext& context) {
   read_tls_options(given, options);
   if (const std::string& choice = given.text("cleartext"); choice != "auto") options.cleartext = choice == "yes";
   options.connect_timeout = given.duration("connect_timeout");
-  options.text_payload = given.given("payload") ? given.text("payload") == "text" : given.given("preset");
+  options.text_payload = given.text("payload") == "text";
   options.timeout = given.duration("timeout");
   options.password_file = given.text("password_file");
   options.password_command = given.text("password_command");

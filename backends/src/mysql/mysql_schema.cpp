@@ -1,5 +1,6 @@
 #include "mysql/mysql_schema.hpp"
 
+#include "common/rules/option_rules.hpp"
 #include "common/schema/init_run.hpp"
 #include "common/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
@@ -12,7 +13,6 @@
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
-#include "waybill/rules.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {
@@ -172,24 +172,16 @@ void run_migrations(Connection& connection, const MysqlOptions& options, std::si
   }
 }
 
-/// Full indexes are the default here, so an `init` that names none would add them to a store whose rule is lean.
-bool wants_full_indexes(Statements& statements, const MysqlOptions& options) {
-  if (!options.full_indexes || std::count(options.named.begin(), options.named.end(), "indexes") != 0)
-    return options.full_indexes;
-  const StoreRules rules =
-      backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return notes::kRules.read(statements); });
-  return rules.value("indexes") != "lean";
-}
-
 /// Returns whether the store has got its first time zone.
 bool run_init(Connection& connection, const MysqlOptions& options, std::vector<std::string>* plan) {
-  backends::InitRun run(connection.statements(), options.log, plan);
+  backends::InitRun run(connection.statements(), options.log,
+                        backends::server_option_rules(options).first_rules({}, connection.now()), plan);
   Statements& statements = run.statements();
   const std::size_t found = known_version(statements, "the database");
   const bool has_new_zone = note_applications_tables(run, connection, options, found);
   const auto missing = [&](const std::string& script) { return missing_of(statements, render(script, options)); };
   const std::string whole = current_schema(options) + std::string(texts::create_subscription_tables) + "\n" +
-                            std::string(wants_full_indexes(statements, options) ? texts::full_indexes : "");
+                            std::string(options.full_indexes ? texts::full_indexes : "");
   // The type of the payload is chosen once, when the table becomes waybill's.
   MysqlOptions wanted = options;
   wanted.text_payload = options.text_payload && found == 0;
@@ -198,6 +190,11 @@ bool run_init(Connection& connection, const MysqlOptions& options, std::vector<s
                                .migrate = [&](std::size_t from) { run_migrations(connection, options, from); },
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
   run.add_delivery_tables(options.table, missing, [](const auto& work) { work(); });
+  run.update_default_attempts(shape_rules({}), [&](const std::string& table) {
+    connection.execute("SET lock_wait_timeout = 1");  // Writers wait behind it.
+    connection.change_schema("ALTER TABLE " + table + " ALTER COLUMN max_retry_count SET DEFAULT " +
+                             std::to_string(kDefaultAttempts));
+  });
   return has_new_zone;
 }
 
@@ -230,7 +227,9 @@ std::string printed_schema(const MysqlOptions& options) {
   std::optional<Connection> connection;
   const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
   constexpr std::string_view kIfThere = "\nON DUPLICATE KEY UPDATE value = VALUES(value)";
-  text += render(delivery_tables_sql(driver_of(nullptr), kIfThere, options.table, connect), options);
+  text += delivery_tables_sql(driver_of(nullptr), kIfThere, options.table,
+                              backends::server_option_rules(options).first_rules({}, {}), connect,
+                              [&](const std::string& script) { return render(script, options); });
   text += render(texts::create_subscription_tables, options) + "\n\n";
   if (options.full_indexes) text += std::string(texts::full_indexes) + "\n";
   return backends::spaced_out(text);
@@ -251,6 +250,12 @@ std::string beside_applications_tables(std::string script, Connection& connectio
   for (const std::string& table : theirs) {
     for (std::size_t at = 0; (at = script.find("ALTER TABLE " + table + " ", at)) != std::string::npos;)
       script.erase(at, script.find_first_not_of('\n', script.find(";\n", at) + 1) - at);
+    // Only tables that the script creates get first notes (first_notes.hpp), whose statements end in this way.
+    const std::string guard = "(SELECT 1 FROM " + table + ");\n\n";
+    for (std::size_t at = 0; (at = script.find(guard)) != std::string::npos;) {
+      const std::size_t begin = script.rfind("INSERT INTO", at);
+      script.erase(begin, at + guard.size() - begin);
+    }
     if (!table.ends_with("_archive")) note(notes::named(notes::kApplicationsTable, table), "yes");
   }
   const Zone zone = needs_zone ? first_zone(statements, options) : nullptr;
@@ -288,8 +293,7 @@ void create_subscription_tables(Store& store) {
 }
 
 std::vector<MissingPart> missing_parts(backends::Table& table) {
-  MysqlOptions lean;
-  lean.full_indexes = false;
+  const MysqlOptions lean;
   Statements& statements = table.rows();
   std::string script = current_schema(lean);
   if (!indexes_of(statements, "waybill_subscription").empty())

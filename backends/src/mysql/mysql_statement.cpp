@@ -67,7 +67,10 @@ Statement::Type type_of(enum_field_types type) {
 }
 
 // Days as numbers since 1970, which is day 719528 of the server's count.
-constexpr std::array<backends::Substitution, 4> kTimeNames{{{"now", "UTC_TIMESTAMP(6)"},
+constexpr std::array<backends::Substitution, 7> kTimeNames{{{"now", "UTC_TIMESTAMP(6)"},
+                                                            {"claim_time", "{now}"},
+                                                            {"horizon", "{now} + INTERVAL 10 MINUTE"},
+                                                            {"shortest_schedule", "INTERVAL 5 SECOND"},
                                                             {"day", "(TO_DAYS(create_time) - 719528)"},
                                                             {"stat_day", "(TO_DAYS(stat_date) - 719528)"},
                                                             {"date", "FROM_DAYS(? + 719528)"}}};

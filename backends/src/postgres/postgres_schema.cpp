@@ -4,6 +4,7 @@
 #include "postgres/postgres_schema.hpp"
 
 #include "common/backups.hpp"
+#include "common/rules/option_rules.hpp"
 #include "common/schema/init_run.hpp"
 #include "common/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
@@ -89,6 +90,22 @@ bool lacks_schema(Statements& statements, const std::string& schema) {
 }
 
 // Replacing a function locks no table, and a call that is running ends with the old one.
+void replace_append_function(Statements& statements) {
+  const std::string script = render_sql(sql::postgres::kSchema.back().text);
+  statements.driver().execute(script.substr(script.find("\nDO ")), "replace function waybill_append");
+}
+
+// Call it last: the table stays locked until the commit.
+void update_default_attempts(backends::InitRun& run) {
+  run.update_default_attempts(shape_rules(), [&](const std::string& table) {
+    if (table == backends::kOutboxName) replace_append_function(run.statements());
+    run.statements().driver().execute("SET LOCAL lock_timeout = '1s'; ALTER TABLE " + table +
+                                          " ALTER COLUMN max_retry_count SET DEFAULT " +
+                                          std::to_string(kDefaultAttempts),
+                                      "change a default of " + table);
+  });
+}
+
 void update_append_function(backends::InitRun& run) {
   Statements& statements = run.statements();
   std::string advice;
@@ -100,10 +117,7 @@ void update_append_function(backends::InitRun& run) {
     may_renew = row->integer(3) != 0;
   }
   if (may_renew) {
-    const std::string script = render_sql(sql::postgres::kSchema.back().text);
-    run.change("replace", "function waybill_append", [&] {
-      statements.driver().execute(script.substr(script.find("\nDO ")), "replace function waybill_append");
-    });
+    run.change("replace", "function waybill_append", [&] { replace_append_function(statements); });
   } else if (!advice.empty() && run.log()) {
     run.log()(LogLevel::warning, advice);
   }
@@ -156,15 +170,17 @@ void Store::migrate() {
   change_schema(connection, [&] {
     if (lacks_schema(statements, options_.schema))
       statements.driver().execute("CREATE SCHEMA " + dialect().quoted(options_.schema), "create the schema");
-    backends::InitRun run(statements, options_.log, nullptr);
+    const backends::FirstRules first_rules = backends::server_option_rules(options_).first_rules({}, connection.now());
+    backends::InitRun run(statements, options_.log, first_rules, nullptr);
     bring_up_to_date(run, connection, options_);
     // The rows that a table has at its first `init` are copied only then.
     if (options_.table && !has_table(statements, options_.table->delivery_table))
       require_no_hidden_rows(statements, tables_of_mapping(statements, *options_.table), OpenMode::read_only);
     create_delivery_tables(
-        statements, options_.table, options_.log,
+        statements, options_.table, first_rules, options_.log,
         [&](const std::string& script) { return missing_parts_of_script(statements, script); },
         [](const auto& work) { work(); });
+    update_default_attempts(run);
   });
 }
 
@@ -195,10 +211,13 @@ std::string postgres_schema_sql(const PostgresOptions& options) {
   const postgres::SessionValues values;
   std::optional<postgres::Connection> connection;
   const std::string delivery = delivery_tables_sql(
-      driver_of(unconnected, values), "\nON CONFLICT (name) DO UPDATE SET value = excluded.value",
-      options.table, [&]() -> auto& { return connection.emplace(options).statements(); });
+      driver_of(unconnected, values), "\nON CONFLICT (name) DO UPDATE SET value = excluded.value", options.table,
+      backends::server_option_rules(options).first_rules({}, {}),
+      [&]() -> auto& { return connection.emplace(options).statements(); },
+      [](const std::string& script) { return postgres::render_sql(script); });
   text += postgres::render_sql(postgres::full_schema_script(options.full_indexes) +
-                               postgres::insert_schema_versions_sql() + "\n" + delivery);
+                               postgres::insert_schema_versions_sql() + "\n") +
+          delivery;
   return backends::spaced_out(text);
 }
 
@@ -207,13 +226,14 @@ std::vector<std::string> postgres_init_plan(const PostgresOptions& options) {
   backends::Statements& statements = connection.statements();
   std::vector<std::string> plan;
   if (postgres::lacks_schema(statements, options.schema)) plan.push_back("create schema " + options.schema);
-  backends::InitRun run(statements, options.log, &plan);
+  backends::InitRun run(statements, options.log, backends::server_option_rules(options).first_rules({}, {}), &plan);
   postgres::bring_up_to_date(run, connection, options);
   std::string listed;  // The chosen table may be that of the jobs.
   for (const std::optional<TableModel>& model : {std::optional(*known_table("biz_message_event")), options.table})
     if (model && !has_table(statements, model->delivery_table) &&
         std::exchange(listed, model->delivery_table) != model->delivery_table)
       plan.push_back("create table " + model->delivery_table);
+  postgres::update_default_attempts(run);
   return plan;
 }
 

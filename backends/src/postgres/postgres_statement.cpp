@@ -38,8 +38,11 @@ constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} /
 
 // What each `{name}` in the SQL of sql/postgres stands for. publish_status is 0 for pending, 1 for in progress, and 3
 // for failed.
-constexpr std::array<backends::Substitution, 16> kSqlSubstitutions{{
+constexpr std::array<backends::Substitution, 19> kSqlSubstitutions{{
     {"now", "$now"},
+    {"claim_time", "$now"},
+    {"horizon", "(CAST($now AS timestamptz) + INTERVAL '10 minutes')"},
+    {"shortest_schedule", "INTERVAL '5 seconds'"},
     // These four are the conditions of the partial indexes in sql/postgres/schema/0001_outbox.sql. The planner takes no
     // hints, so `+ 0` is used to make an index match only the statements that spell their condition in the same way.
     {"is_new", "publish_status + 0 = 0 AND next_retry_time IS NULL AND deleted + 0 = 0"},

@@ -75,11 +75,11 @@ Candidates CandidateReader::read_new_event_ids(std::int64_t after, std::size_t m
   return candidates;
 }
 
-Candidates CandidateReader::read_due_of_aggregate(const Candidate::AggregateKey& aggregate, std::int64_t until,
-                                                  std::size_t most) {
+Candidates CandidateReader::read_due_of_aggregate(const Candidate::AggregateKey& aggregate, std::int64_t from,
+                                                  std::int64_t until, std::size_t most) {
   Statement& query =
       statements_.get(statements_.text("aggregate_run"), kCandidateColumns.data(), {{"lean", kCandidateColumns}});
-  return read(query.add(aggregate.first, aggregate.second).add_id(until).add(most));
+  return read(query.add(aggregate.first, aggregate.second).add_id(from).add_id(until).add(most));
 }
 
 // Collects the distinct retry counts of released events, with one index lookup for each, and returns whether any exist.

@@ -56,8 +56,8 @@ class CandidateReader {
   /// Reads only the ids of new events in the claim's partitions, but no released ones. Some may be marked as deleted.
   [[nodiscard]] Candidates read_new_event_ids(std::int64_t after, std::size_t most);
   /// Reads those of the aggregate's first `most` pending events that are due.
-  [[nodiscard]] Candidates read_due_of_aggregate(const Candidate::AggregateKey& aggregate, std::int64_t until,
-                                                 std::size_t most);
+  [[nodiscard]] Candidates read_due_of_aggregate(const Candidate::AggregateKey& aggregate, std::int64_t from,
+                                                 std::int64_t until, std::size_t most);
 
   /// Prepares to read released events, and returns whether there are any. These are pending events whose retry_count is
   /// not 0, because they were tried and then released or reset by hand. An index with retry_count sorts them by that

@@ -46,6 +46,7 @@ ClaimScanner::ClaimScanner(Connection& connection, backends::Table& table, bool 
       table_(table),
       statements_(table.rows()),
       candidate_reader_(statements_, seed_index),
+      holding_(statements_, seed_index),
       full_scan_pacer_(kFullScanPacing, stopwatch_of(connection.clock())) {}
 
 void ClaimScanner::start_over() noexcept {
@@ -66,6 +67,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, ClaimIndexFront fro
 // a claim on the shortcut does if the last claim found none of them.
 bool ClaimScanner::begin_passes() {
   full_scan_pacer_.begin();
+  holding_.begin_claim(*request_, now_);
   scans_from_start_ = request_->limit < kMinClaimSizeForShortcut || full_scan_pacer_.is_due() ||
                       candidate_reader_.front().has_all(Kind::fresh);
   if (!takes_new_) constrained_ = scans_from_start_ = true;
@@ -151,7 +153,7 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
     page = next_candidate_page_size(page, most, walk.passed);
     const Candidates candidates =
         candidate_reader_.read_due_timed(kind, walk.last.time, walk.last.id, constrained_, page);
-    const CandidateCounts counts = claim_candidates(candidates, most, walk.passed);
+    const CandidateCounts counts = claim_candidates(candidates, most, walk.passed, kind == Kind::retry);
     if (budget_.pass().spent()) break;
     most -= counts.claimed;
     // Rows that others hold count too.
@@ -235,7 +237,9 @@ std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64
   const std::optional<Candidate::AggregateKey>& aggregate = aggregate_of_last_hint(hints);
   if (!aggregate || exhausted_aggregates_.contains(*aggregate)) return 0;
   const std::size_t fit = count_fitting_byte_budget(most);
-  Candidates run = candidate_reader_.read_due_of_aggregate(*aggregate, until, most);
+  // If the aggregate may begin with many scheduled events, the search begins at the settled one.
+  const std::int64_t from = holding_.reads_by_state() ? hints.back() : 0;
+  Candidates run = candidate_reader_.read_due_of_aggregate(*aggregate, from, until, most);
   if (!takes_new_)
     run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due_at; }), run.end());
   const std::size_t taken = claim_candidates(run, most, 0).claimed;
@@ -259,7 +263,7 @@ const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last_hi
 }
 
 ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& candidates, std::size_t most,
-                                                             std::size_t passed) {
+                                                             std::size_t passed, bool are_retries) {
   most = count_fitting_byte_budget(most);
   if (request_->ordering == Ordering::aggregate) order_check_.read_unfinished_prefixes(candidates);
   std::vector<const Candidate*> chosen;
@@ -269,7 +273,10 @@ ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& c
     const bool open = one.is_in_own_partitions && !is_passed(one.id) &&
                       accepts(request_->routes, one.publish_channel, one.topic) &&
                       quota_.allows(one.publish_channel, one.topic, one.event_type, one.routing_key);
-    if (request_->ordering == Ordering::none ? open : order_check_.may_claim(one, open)) {
+    const auto was_overtaken = [&] {
+      return !are_retries && one.due_at && holding_.was_overtaken(one.aggregate.first, one.aggregate.second, one.id);
+    };
+    if (request_->ordering == Ordering::none ? open : order_check_.may_claim(one, open && !was_overtaken())) {
       chosen.push_back(&one);
       quota_.take();
     } else {

@@ -68,7 +68,8 @@ class ClaimScanner final : public backends::ClaimPasses {
 
   [[nodiscard]] std::vector<Event> read_locked_events(Statement& scan);
   /// Claims up to `most` candidates in order. Stops when kQuantum were skipped, counting the `passed` of earlier calls.
-  CandidateCounts claim_candidates(const Candidates& candidates, std::size_t most, std::size_t passed);
+  CandidateCounts claim_candidates(const Candidates& candidates, std::size_t most, std::size_t passed,
+                                   bool are_retries = false);
   /// Locks and claims up to `most` of the chosen events that no other transaction holds, and returns their number.
   std::size_t lock_and_claim(const std::vector<const Candidate*>& chosen, std::size_t most);
   void write_claims(std::vector<Event> events);
@@ -77,7 +78,8 @@ class ClaimScanner final : public backends::ClaimPasses {
   backends::Table& table_;
   Statements& statements_;
   CandidateReader candidate_reader_;
-  AggregateOrderCheck order_check_{statements_};
+  backends::HoldingEvents holding_;
+  AggregateOrderCheck order_check_{statements_, holding_};
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   // These describe the running claim.
   Candidates new_candidates_;                               ///< The new events to take, if none has to be skipped.

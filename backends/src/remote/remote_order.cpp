@@ -2,9 +2,10 @@
 // database server. An event may be claimed only if no earlier event of its aggregate blocks it.
 //
 // A claim first finds "candidates": due events that are not locked yet. For each of their aggregates it then reads the
-// "prefix", which is the ids of the aggregate's first unfinished events. A candidate may be claimed only if it is the
-// next id of that prefix. Otherwise that id is remembered as the aggregate's "blocker". The prefixes are read without
-// locks, because SKIP LOCKED would hide an earlier event that another relay is claiming.
+// "prefix", which is the ids of the aggregate's first unfinished events, without those that are scheduled for later. A
+// candidate may be claimed only if it is the next id of that prefix. Otherwise that id is remembered as the aggregate's
+// "blocker". The prefixes are read without locks, because SKIP LOCKED would hide an earlier event that another relay is
+// claiming.
 
 #include "remote/remote_order.hpp"
 
@@ -24,6 +25,7 @@ void AggregateOrderCheck::begin_claim(DeadHead dead_head) {
 void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates) {
   const std::unordered_set<std::int64_t> unresolved = unresolved_blockers(candidates);
   unfinished_prefixes_.clear();
+  holding_.forget_rows();
   std::map<std::string_view, std::vector<PrefixesByAggregate::value_type*>> by_type;
   for (const Candidate& one : candidates) {
     if (!one.is_in_own_partitions) continue;
@@ -43,7 +45,7 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
   for (auto& [aggregate, prefix] : unfinished_prefixes_)
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
       prefix.length += taken->second.size();
-  for (const auto& [type, prefixes] : by_type) read_prefixes_in_one_query(prefixes);
+  for (auto& [type, prefixes] : by_type) read_prefixes_in_one_query(prefixes);
   for (auto& [aggregate, prefix] : unfinished_prefixes_) {
     std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
@@ -54,13 +56,16 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
 // Reads the prefixes of several aggregates of one type. The query `unsettled` returns the aggregate_id and the id of
 // their unfinished events up to the last candidate, in no order. It has one LIMIT for all of them, and if it reaches
 // that, any event may be missing. The aggregates are then read again in two halves.
-void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type* const> prefixes) {
+void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type*> prefixes) {
+  prefixes = read_prefixes_by_state(prefixes);
+  if (prefixes.empty()) return;
   constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
+  constexpr std::size_t kScheduledPerAggregate = 2;
   std::size_t most = kRowsPerStatement;
   std::int64_t last = prefixes.front()->second.last_candidate_id;
   std::map<std::string_view, UnfinishedPrefix*> by_id;
   for (PrefixesByAggregate::value_type* one : prefixes) {
-    most += one->second.length;
+    most += one->second.length + kScheduledPerAggregate;
     last = std::max(last, one->second.last_candidate_id, id_before_);
     one->second.ids.clear();
     by_id.emplace(one->first.second, &one->second);
@@ -68,13 +73,33 @@ void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggrega
   Statement& query = statements_.named_list("unsettled", by_id.size()).add(prefixes.front()->first.first);
   query.add_list(by_id, [](const auto& one) { return one.first; }).add_id(last).add(dead_head_blocks_, most);
   std::size_t count = 0;
+  std::size_t scheduled = 0;
   for (const Query row(query); row->next(); ++count)
-    if (const auto found = by_id.find(row->text(0)); found != by_id.end())
+    if (row->integer(2) == 0)
+      ++scheduled;
+    else if (const auto found = by_id.find(row->text(0)); found != by_id.end())
       found->second->ids.push_back(row->integer(1));
   if (count < most) return;
+  // Nobody knows how many more the limit has hidden.
+  if (scheduled > count / 2) holding_.count_passed(holding_.most_passed());
+  prefixes = read_prefixes_by_state(prefixes);
+  if (prefixes.empty()) return;
   if (prefixes.size() == 1) return read_one_aggregate_prefix(prefixes.front()->first, prefixes.front()->second);
   read_prefixes_in_one_query(prefixes.first(prefixes.size() / 2));
   read_prefixes_in_one_query(prefixes.subspan(prefixes.size() / 2));
+}
+
+auto AggregateOrderCheck::read_prefixes_by_state(std::span<PrefixesByAggregate::value_type*> prefixes)
+    -> std::span<PrefixesByAggregate::value_type*> {
+  if (!holding_.reads_by_state()) return prefixes;
+  const auto is_unknown = [&](PrefixesByAggregate::value_type* one) {
+    auto& [aggregate, prefix] = *one;
+    const std::vector<std::int64_t>* ids = holding_.of(aggregate.first, aggregate.second, prefix.last_candidate_id);
+    if (ids != nullptr)
+      prefix.ids.assign(ids->begin(), std::upper_bound(ids->begin(), ids->end(), prefix.last_candidate_id, id_before_));
+    return ids == nullptr;
+  };
+  return {prefixes.begin(), std::partition(prefixes.begin(), prefixes.end(), is_unknown)};
 }
 
 // Reads the prefix of an aggregate that has too many unfinished events to read them all. On MySQL the query is a UNION

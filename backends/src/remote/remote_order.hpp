@@ -6,6 +6,7 @@
 #include <span>
 #include <unordered_set>
 
+#include "common/claim/holding_events.hpp"
 #include "remote/remote_candidates.hpp"
 #include "waybill/event_repository.hpp"
 
@@ -22,7 +23,8 @@ namespace waybill::remote {
 /// blocking event is remembered, and the next claim first checks whether it is still there.
 class AggregateOrderCheck {
  public:
-  explicit AggregateOrderCheck(Statements& statements) : statements_(statements) {}
+  AggregateOrderCheck(Statements& statements, backends::HoldingEvents& holding)
+      : statements_(statements), holding_(holding) {}
 
   /// Starts a new claim. `dead_head` says whether a dead event holds back the later events of its aggregate.
   void begin_claim(DeadHead dead_head);
@@ -50,10 +52,14 @@ class AggregateOrderCheck {
 
   [[nodiscard]] std::unordered_set<std::int64_t> unresolved_blockers(const Candidates& candidates);
   /// The aggregates must be of one type.
-  void read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type* const> prefixes);
+  void read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type*> prefixes);
+  /// Fills the prefixes that HoldingEvents knows, moves them to the end, and returns the others.
+  [[nodiscard]] std::span<PrefixesByAggregate::value_type*> read_prefixes_by_state(
+      std::span<PrefixesByAggregate::value_type*> prefixes);
   void read_one_aggregate_prefix(const Candidate::AggregateKey& aggregate, UnfinishedPrefix& prefix);
 
   Statements& statements_;
+  backends::HoldingEvents& holding_;
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   bool dead_head_blocks_{true};
   std::map<Candidate::AggregateKey, std::set<std::int64_t>> claimed_ids_by_aggregate_;

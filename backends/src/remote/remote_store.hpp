@@ -74,7 +74,7 @@ class Store : public backends::OpenStore {
     return {.has_existing_table = settings_.table.has_value(),
             .limits = settings_.limits,
             .fixed_fields = settings_.table ? fixed_fields(*settings_.table) : FixedFields{},
-            .default_attempts = default_attempts(settings_.table)};
+            .has_own_attempt_limit = settings_.table && has_own_attempt_limit(*settings_.table)};
   }
   [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
   [[nodiscard]] StateBetweenCalls& state_between_calls() noexcept { return state_between_calls_; }

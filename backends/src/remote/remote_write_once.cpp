@@ -19,7 +19,8 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
     list.add_id(request.skip_first).add_id(request.skip_last);
     if (!has_all) list.add_id(static_cast<std::int64_t>(request.partitions.bits));
     list.add(request.limit, request.dead_head == DeadHead::block, request.dead_head == DeadHead::block);
-    list.add(request.most_blockers == 0 ? 0 : request.most_blockers + 1, store.index_has_retry_count());
+    const std::size_t blockers = request.most_blockers == 0 ? 0 : request.most_blockers + 1;
+    list.add(blockers, std::min<std::size_t>(blockers, 1000), store.index_has_retry_count());
     return backends::read_new_events(list, request);
   });
 }

@@ -47,6 +47,8 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
 
 bool ClaimScanner::begin_passes() {
   aggregates_.clear();
+  holding_.begin_claim(*request_, now_);
+  walks_retries_ = false;
   reads_front_ = request_->ordering == Ordering::aggregate && !order_index_.is_whole();
   front_end_ = kNoStart;
   front_room_ = request_->limit + kQuantum;
@@ -136,6 +138,7 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
   if (!constrained_) return {from, 0, take_all(scan, most)};
   TimedWalk walk;
   std::vector<Event> found;
+  walks_retries_ = source == Source::retries;
   for (const Query query(scan); has_room(found, most) && walk.passed < kQuantum;) {
     walk.at_end = !query->next();
     if (walk.at_end) break;
@@ -144,6 +147,7 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
     else if (++walk.passed == kQuantum)
       walk.last = {Timestamp{Duration{query->integer(1)}}, query->integer(0)};
   }
+  walks_retries_ = false;
   take(std::move(found));
   return walk;
 }
@@ -158,6 +162,8 @@ bool ClaimScanner::may_take(const Statement& row) {
   if (request_->ordering == Ordering::aggregate) {
     Aggregate& aggregate = aggregates_[aggregate_key(row)];
     if (aggregate.closed || blocked(row, aggregate)) return false;
+    if (!walks_retries_ && !row.is_null(1) && holding_.was_overtaken(row.text(2), row.text(3), row.integer(0)))
+      return false;
     aggregate.last_taken = row.integer(0);
   }
   quota_.take();
@@ -166,20 +172,30 @@ bool ClaimScanner::may_take(const Statement& row) {
 
 // What this claim took of an aggregate is always its front, so only what stands between that and the row can block.
 bool ClaimScanner::blocked(const Statement& row, Aggregate& aggregate) {
-  const bool skip = request_->dead_head == DeadHead::skip;
+  const auto has_between = [&](const std::vector<std::int64_t>& ids) {
+    const auto next = std::upper_bound(ids.begin(), ids.end(), aggregate.last_taken);
+    return next != ids.end() && *next < row.integer(0);
+  };
+  std::optional<bool> is_held = holding_.reads_by_state() ? std::nullopt : has_earlier(row, aggregate.last_taken, true);
+  if (!is_held) {
+    if (const auto* ids = holding_.of(row.text(2), row.text(3), row.integer(0))) return has_between(*ids);
+    is_held = has_earlier(row, aggregate.last_taken, false);
+  }
+  return is_held == true || (reads_front_ && (!read_front(row.integer(0)) || has_between(aggregate.new_ids)));
+}
+
+std::optional<bool> ClaimScanner::has_earlier(const Statement& row, std::int64_t after, bool may_give_up) {
   for (unsigned as_bytes = 0; as_bytes < (byte_keys_ ? 4U : 1U); ++as_bytes) {  // a bit for each part of the key
-    Statement& earlier = statements_.get(reads_front_ ? texts::earlier_held
-                                         : skip       ? texts::earlier_undead
-                                                      : texts::earlier_unsettled);
+    Statement& earlier = statements_.get(reads_front_ ? texts::earlier_held : texts::earlier_unsettled).add(now_);
     (as_bytes & 1U) != 0 ? earlier.add_bytes(row.text(2)) : earlier.add(row.text(2));
     (as_bytes & 2U) != 0 ? earlier.add_bytes(row.text(3)) : earlier.add(row.text(3));
-    earlier.add(aggregate.last_taken, row.integer(0));
-    if (first_integer(reads_front_ ? earlier.add(!skip) : earlier)) return true;
+    for (const Query one(earlier.add(after, row.integer(0), request_->dead_head == DeadHead::block)); one->next();) {
+      if (one->integer(0) != 0) return true;
+      holding_.count_passed(1);
+      if (may_give_up && holding_.reads_by_state()) return std::nullopt;
+    }
   }
-  if (!reads_front_) return false;
-  if (!read_front(row.integer(0))) return true;
-  const auto next = std::upper_bound(aggregate.new_ids.begin(), aggregate.new_ids.end(), aggregate.last_taken);
-  return next != aggregate.new_ids.end() && *next < row.integer(0);
+  return false;
 }
 
 bool ClaimScanner::read_front(std::int64_t id) {
@@ -233,7 +249,9 @@ std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64
   std::vector<Event> found;
   {
     const std::string_view text = reads_front_ ? texts::held_run : texts::aggregate_run;
-    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(hints.back(), until, now_));
+    // If the aggregate may begin with many scheduled events, the search begins at the settled one.
+    const std::int64_t from = holding_.reads_by_state() ? hints.back() : kNoStart;
+    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(now_, hints.back(), from, until));
     while (has_room(found, most) && run->next() && run->integer(kIsDueColumn) != 0 &&
            (takes_new_ || !run->is_null(1)) && may_take(*run))
       read_whole(*run, found);

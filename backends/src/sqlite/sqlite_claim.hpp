@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/claim/claim_passes.hpp"
+#include "common/claim/holding_events.hpp"
 #include "sqlite/sqlite_order_index.hpp"
 #include "sqlite/sqlite_statement.hpp"
 
@@ -52,6 +53,9 @@ class ClaimScanner final : public backends::ClaimPasses {
   std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) override;
   [[nodiscard]] bool may_take(const Statement& row);
   [[nodiscard]] bool blocked(const Statement& row, Aggregate& aggregate);
+  /// Returns whether the index by aggregate has an event before the row that holds it, or nullopt if it has too many
+  /// scheduled ones and `may_give_up`.
+  [[nodiscard]] std::optional<bool> has_earlier(const Statement& row, std::int64_t after, bool may_give_up);
   /// Reads the new events before this id. Returns false if they are too many.
   [[nodiscard]] bool read_front(std::int64_t id);
   /// Reads a whole row for take().
@@ -67,7 +71,9 @@ class ClaimScanner final : public backends::ClaimPasses {
 
   Statements& statements_;
   OrderIndex order_index_{statements_};
+  backends::HoldingEvents holding_{statements_};
   // Of the running claim:
+  bool walks_retries_{false};
   bool reads_front_{false};  ///< It keeps order, and the index lacks new events.
   std::int64_t front_end_{kNoStart};
   std::size_t front_room_{0};  ///< So many more new events may be read for that.

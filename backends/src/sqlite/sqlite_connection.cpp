@@ -23,7 +23,6 @@
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/times/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
-#include "waybill/detail/rule_values.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::sqlite {
@@ -97,8 +96,8 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options, Ba
   } catch (const SQLite::Exception& error) {
     if (options.mode != OpenMode::create && !is_on_disk(options.path))
       throw StorageError(ErrorCode::schema,
-                         "'" + options.path + "' does not exist; create it with `waybill init --preset " +
-                             detail::recommended_preset(options.profile == SqliteProfile::device) + "`",
+                         "'" + options.path + "' does not exist; create it with `waybill init" +
+                             (options.profile == SqliteProfile::device ? " --preset device`" : "`"),
                          SchemaFault::new_store);
     throw_error(error.getExtendedErrorCode(), "open '" + options.path + "'", error.what());
   }

@@ -21,7 +21,6 @@ RuleValues rule_values_of(const SqliteOptions& options) {
           {"on_full", options.on_full == OnFull::reject ? "reject" : "drop_oldest"},
           {"drop_order", detail::drop_order_text(options.drop_order)},
           {"time_zone", options.time_zone},
-          {"indexes", options.full_indexes ? "full" : "lean"},
           {"profile", options.profile == SqliteProfile::device ? "device" : "standard"},
           {"recover", recover}};
 }
@@ -47,7 +46,6 @@ SqliteOptions with_values(SqliteOptions options, const RuleValues& values) {
   const bool drops = options.on_full == OnFull::drop_oldest && (options.max_events != 0 || options.max_bytes != 0);
   options.drop_order = detail::parse_drop_order(drops ? values.at("drop_order") : "");
   options.time_zone = values.at("time_zone");
-  options.full_indexes = values.at("indexes") == "full";
   options.profile = values.at("profile") == "device" ? SqliteProfile::device : SqliteProfile::standard;
   if (const std::string& recover = values.at("recover"); recover != own.at("recover")) {
     options.salvage = recover == "salvage";

@@ -33,11 +33,15 @@ namespace {
 
 // Days as numbers since 1970, rounded down also before it. A time beyond what date() can tell, by plain SQL only,
 // counts for the first or the last day.
-constexpr std::array<backends::Substitution, 4> kDayNames{{
+constexpr std::array<backends::Substitution, 7> kTimeNames{{
     {"day", "max(-719528, min(2932896, (create_time + 62167219200000000) / 86400000000 - 719528))"},
     {"stat_day", "(CAST(strftime('%s', stat_date) AS INTEGER) / 86400)"},
     {"date", "date(?1 * 86400, 'unixepoch')"},
     {"until", "date(?2 * 86400, 'unixepoch')"},
+    // The store's clock is not SQLite's, so a statement with one of these takes the time as its first parameter.
+    {"claim_time", "?1"},
+    {"horizon", "(?1 + 600000000)"},
+    {"shortest_schedule", "5000000"},
 }};
 
 std::string json_text_list(std::span<const std::string_view> items) {
@@ -137,7 +141,7 @@ backends::Driver driver_of(sqlite3* db, const IClock* clock) {
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::sqlite::kQueries, name); },
           .migrations = sql::sqlite::kSchema.size(),
-          .names = kDayNames,
+          .names = kTimeNames,
           .list_places = false,
           .id_before = [](std::int64_t a, std::int64_t b) { return a < b; },
           .has_table = lists_table,

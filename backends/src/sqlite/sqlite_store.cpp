@@ -134,6 +134,8 @@ Store::Store(const SqliteOptions& options)
   const backends::OptionRules asked = option_rules(options);
   const StoreRules copy = read_copy_of_rules(options);
   rule_values_ = asked.values_by(asked.rules_after_opening(copy, traits(), now()));
+  // A store that has lost its tables to damage is not new, and gets its own rules back.
+  if (options.mode == OpenMode::create && copy.all().empty()) first_rules_ = asked.first_rules(options.path, now());
   // The last connection to close a file removes its WAL.
   is_clean_stop_trusted_ = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
   const auto open_with_values = [&] {
@@ -202,12 +204,12 @@ bool Store::open_once(bool damage_seen) {
     const DamageSuspicion suspicion = damage_seen || is_damage_suspected(path) ? DamageSuspicion::damage
                                       : had_wal_at_open                        ? DamageSuspicion::not_closed_cleanly
                                                                                : DamageSuspicion::none;
-    recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_); });
+    recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_, first_rules_); });
     if (suspicion == DamageSuspicion::damage) clear_suspected_damage(path);
   }
   // `init` without recover=salvage removes the report in `PATH-damage`, which might otherwise stay for ever.
   if (!options_.salvage && options_.mode == OpenMode::create) write_damage_report(path, {});
-  if (!recovery.started_fresh_store && options_.mode == OpenMode::create) create_tables(options_);
+  if (!recovery.started_fresh_store && options_.mode == OpenMode::create) create_tables(options_, first_rules_);
   session_ = std::make_unique<Session>(options_);
   table_name_ = table().traits().name;
   writer_queue_ = WriterQueue::at(connection().real_path());
@@ -421,7 +423,7 @@ StoreTraits Store::traits() const {
           .limits = options_.limits,
           .fixed_fields = options_.table ? fixed_fields(*options_.table) : FixedFields{},
           .name_in_file = table_name_,
-          .default_attempts = default_attempts(options_.table)};
+          .has_own_attempt_limit = options_.table && has_own_attempt_limit(*options_.table)};
 }
 
 }  // namespace waybill::sqlite

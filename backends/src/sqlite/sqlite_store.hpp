@@ -4,6 +4,7 @@
 // reopens or recovers the file after an error.
 
 #include "common/open_store.hpp"
+#include "common/schema/first_notes.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
@@ -126,6 +127,7 @@ class Store final : public backends::OpenStore {
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions requested_options_;
+  backends::FirstRules first_rules_;
   RuleValues rule_values_;                 ///< The option values after the rules were applied.
   std::optional<std::string> rules_note_;  ///< The rules' metadata entry as reload_rules() last read it.
   SqliteOptions options_;

@@ -17,7 +17,7 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
     const bool has_all = request.partitions.all();
     const std::string_view ours = has_all ? "" : sql::sqlite::in_partitions;
     Statement& list = store.rows().get(sql::sqlite::new_events, nullptr, {{"ours", ours}}, has_all ? 0 : 1);
-    list.add(request.skip_first, request.skip_last, request.partitions.bits, request.limit);
+    list.add(store.now(), request.skip_first, request.skip_last, request.partitions.bits, request.limit);
     list.add(request.dead_head == DeadHead::block, request.most_blockers == 0 ? 0 : request.most_blockers + 1);
     NewEvents found = backends::read_new_events(list, request);
     if (std::exchange(store.session().data_version_at_last_claim, version) != version) {

@@ -218,21 +218,15 @@ class Survey {
            {}});
   }
 
-  /// Returns the URL with `indexes=lean`, unless it has that option. A preset has no use for the further indexes that
-  /// MySQL gets by default, so a store that lacks only those must not count as needing `init`.
-  [[nodiscard]] Url url_with_lean_indexes() const {
-    Url url = url_;
-    if (url.option("indexes") == nullptr) url.query.emplace_back("indexes", "lean");
-    return url;
-  }
-
   void add_privilege_findings() {
     // An account that may not see Waybill's tables can't tell, and learns below what it lacks.
-    const bool is_ready = backends::tolerating(
-        {ErrorCode::denied}, [&] { return !database_->needs_init(url_with_lean_indexes(), context_); });
+    const bool is_ready =
+        backends::tolerating({ErrorCode::denied}, [&] { return !database_->needs_init(url_, context_); });
+    const auto open = [&] { return stores_.open(url_.to_string(), context_); };
+    const auto store = is_ready ? open() : backends::tolerating({ErrorCode::denied, ErrorCode::schema}, open);
+    result_.has_store = store != nullptr;
+    if (store) result_.preset = read_rules(*store).value("preset");
     if (is_ready) {
-      const auto store = stores_.open(url_.to_string(), context_);
-      result_.preset = read_rules(*store).value("preset");
       for (Finding& finding : store->diagnose())
         if (finding.name == "rights") add(std::move(finding));
       return;

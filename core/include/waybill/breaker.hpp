@@ -9,19 +9,12 @@
 namespace waybill {
 
 struct BreakerOptions {
-  Duration first_pause{std::chrono::seconds{1}};  ///< after the first failure; doubles with each failed probe
+  Duration first_pause{std::chrono::seconds{1}};  ///< after the first failure
   Duration max_pause{std::chrono::seconds{30}};
-  bool always_doubles{false};  ///< The pauses of an outage double despite Probing::in_proportion. parse() sets this.
+  bool always_doubles{false};  ///< Pauses double, instead of being a fifth of the outage. parse() sets this.
 
   /// `1s,30s`: first and longest pause. Throws ConfigError.
   [[nodiscard]] static BreakerOptions parse(std::string_view text);
-};
-
-/// Says what a Gate holds back, beyond the events of a destination that is down. A relay derives it from its options.
-struct Probing {
-  bool while_failing{false};  ///< Events that have failed wait then, and a few at a time are sent as probes.
-  bool while_suspect{false};  ///< The same holds from the first failure on.
-  bool in_proportion{false};  ///< While it is down, a pause is a fifth of the outage so far, and does not double.
 };
 
 /// Says how much a failure speaks against the destination.

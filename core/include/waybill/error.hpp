@@ -31,7 +31,7 @@ enum class ErrorCode {
 /// Why a store has failed with ErrorCode::schema. `waybill init` and init_store() mend all but `other`.
 enum class SchemaFault {
   other,          ///< the tables are too new or unfit, or the code is another one; the text says what to do
-  new_store,      ///< the store has no tables yet, so it can be given a preset without harm
+  new_store,      ///< the store has no tables yet
   missing_table,  ///< some of its tables are missing
   outdated,       ///< the tables are too old, or have lost a column, an index or a trigger
 };

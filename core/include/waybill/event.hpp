@@ -40,11 +40,14 @@ struct EventContent {
   bool operator==(const EventContent&) const = default;
 };
 
+/// The `max_retry_count` that stands for "not set". A retry policy's `attempts` replaces this value, and no other.
+inline constexpr std::int32_t kDefaultAttempts = 40;
+
 /// An event to append.
 struct NewEvent : EventContent {
-  std::int32_t max_retry_count{5};           ///< failed attempts allowed; 0: the first failure is final
-  std::optional<Timestamp> next_retry_time;  ///< not delivered before; nullopt: at once
-  std::optional<Timestamp> create_time;      ///< when it happened; nullopt: the store's now. Says nothing about order
+  std::int32_t max_retry_count{kDefaultAttempts};  ///< failed attempts allowed; 0: the first failure is final
+  std::optional<Timestamp> next_retry_time;        ///< not delivered before; nullopt: at once
+  std::optional<Timestamp> create_time;  ///< when it happened; nullopt: the store's now. Says nothing about order
   /// The row's id, which is positive and decides the order; nullopt: the store gives the next. If another event has it,
   /// the append throws StorageError `invalid`. An existing table of another layout takes none.
   std::optional<std::int64_t> id{};
@@ -56,7 +59,7 @@ struct NewEvent : EventContent {
 struct DeliveryState {
   Status publish_status{Status::pending};
   std::int32_t retry_count{0};
-  std::int32_t max_retry_count{5};
+  std::int32_t max_retry_count{kDefaultAttempts};
   std::int32_t version{0};  ///< the fencing token: one more at each claim
   std::optional<Timestamp> next_retry_time;
   std::optional<std::string> locked_by;

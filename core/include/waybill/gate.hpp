@@ -107,9 +107,6 @@ class Gate {
   /// Returns false while the destination is in trouble and no probe is due, so that other relays should get its events.
   [[nodiscard]] bool may_deliver(Timestamp now);
 
-  /// Like a pause, it holds for this gate alone.
-  void set_probing(Probing probing);
-  [[nodiscard]] Probing probing() const;
   /// Returns whether the whole destination is failing.
   [[nodiscard]] bool is_failing() const;
   /// Returns when a claim may next find events that the gate holds back now, or nullopt if it holds none back.

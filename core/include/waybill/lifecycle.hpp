@@ -87,10 +87,25 @@ inline constexpr std::array<Transition, 9> kTransitions{{
   return transition(Command::claim).from.contains(state.publish_status) && is_due(state, now) && !is_dead(state);
 }
 
+/// A due time that is no further from the event's creation is its writer's "now", by a fast clock or rounded up.
+inline constexpr Duration kShortestSchedule = std::chrono::seconds{5};
+
+/// Returns whether the event's writer has scheduled it for later, and nobody has tried it yet.
+[[nodiscard]] constexpr bool is_scheduled(const Event& event) noexcept {
+  return event.publish_status == Status::pending && event.retry_count == 0 && !event.last_publish_time &&
+         event.next_retry_time && *event.next_retry_time > event.create_time + kShortestSchedule;
+}
+
+/// Returns whether an unfinished event has its place in the order of its aggregate. A scheduled one gets that only when
+/// it is due, so that tomorrow's timeout does not hold back what happens today.
+[[nodiscard]] constexpr bool holds_aggregate(const Event& event, Timestamp now) noexcept {
+  return !is_scheduled(event) || is_due(event, now);
+}
+
 /// Says what a failure costs its event, where that is not just one of the attempts that it has.
 struct AttemptCharge {
   std::int32_t attempts{1};  ///< So many are added to `retry_count`. It is 0 if the destination may be at fault.
-  std::int32_t limit{0};     ///< `max_retry_count` is raised to this, if it is lower.
+  std::int32_t limit{0};     ///< `max_retry_count` becomes this, unless it is 0.
   auto operator<=>(const AttemptCharge&) const = default;
 };
 

@@ -38,7 +38,8 @@ struct Route {
 };
 
 struct RelayOptions {
-  ClaimRequest claim;  ///< `routes` and `probe` are filled in by the relay; a `max_bytes` of 0 means 4 MiB here
+  /// `routes` and `probe` are filled in by the relay; a `max_bytes` of 0 means 4 MiB here.
+  ClaimRequest claim{.owner = {}, .ordering = Ordering::aggregate, .routes = {}};
   Duration recovery_interval{std::chrono::seconds{1}};  ///< how often expired leases are looked for
   std::size_t recovery_limit{100};                      ///< expired leases handled at a time
   Duration delivery_budget{std::chrono::seconds{20}};   ///< must be shorter than the lease
@@ -53,8 +54,6 @@ struct RelayOptions {
   std::function<void(std::string_view)> debug{};
   /// Above 0, a batch is a second's work, from so many events up to `claim.limit`.
   std::size_t smallest_batch{0};
-  /// While a destination is failing (DestinationState::failing_since), its events wait without losing an attempt.
-  bool waits_while_failing{false};
 
   /// With it, a relay whose one transport has a window_sender() delivers beside its steps, and not within them. A step
   /// calls it when the window has work again: call Relay::deliver() then, until that returns false. It needs
@@ -66,8 +65,6 @@ struct RelayOptions {
   bool overlap{false};
   /// Outcomes wait so long at most for others to share their commit, and a tenth of it if events may wait for them.
   Duration record_within{std::chrono::milliseconds{250}};
-  /// Pauses are in proportion to a destination's trouble, and a refusal that may be one event's holds up no other.
-  bool probes_in_proportion{false};
   /// While it returns false, nothing is claimed and no delivery begins. Must be quick and thread-safe.
   std::function<bool()> may_deliver{};
   /// An event is dead at once if Outcome::is_unreadable, because no other version of the program runs beside this one.

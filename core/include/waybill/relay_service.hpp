@@ -77,14 +77,14 @@ struct ServiceOptions {
   MaintenanceOptions maintenance{};
 
   unsigned workers{1};                         ///< The threads that claim and deliver, for each route of each store.
-  std::size_t batch{100};                      ///< The events that a worker claims at a time.
+  std::size_t batch{100};                      ///< The events that a worker claims at a time; see `named`.
   Duration lease{std::chrono::seconds{30}};    ///< How long a crashed relay holds its events.
   Duration poll{std::chrono::seconds{1}};      ///< The longest wait between two looks for work.
   Duration recovery{std::chrono::seconds{1}};  ///< How often expired leases are looked for.
   Duration shutdown_deadline{std::chrono::seconds{10}};  ///< How long stop() lets deliveries go on.
-  Ordering ordering{Ordering::none};
-  DeadHead dead_head{DeadHead::block};
-  RetryPolicy retry{};                     ///< For the destinations whose policy names none.
+  std::optional<Ordering> ordering{};                    ///< By default as the store's rule says, or else by aggregate.
+  std::optional<DeadHead> dead_head{};                   ///< By default as the store's rule says.
+  RetryPolicy retry{};                                   ///< For the destinations whose policy names none.
   std::vector<std::string> cancel_dead{};  ///< Dead events whose type matches one of these globs are cancelled.
   std::vector<std::string> critical{};     ///< Events whose type matches one of these never are.
   bool overlap{false};                     ///< See RunnerOptions::overlap.
@@ -102,14 +102,12 @@ struct ServiceOptions {
   std::function<std::unique_ptr<ITransport>(const std::string&, std::unique_ptr<ITransport>)> wrap_transport{};
   std::function<bool()> on_stuck{};  ///< See RunnerOptions::on_stuck.
 
-  std::size_t smallest_batch{0};    ///< See RelayOptions::smallest_batch.
-  bool waits_while_failing{false};  ///< See RelayOptions::waits_while_failing.
+  std::size_t smallest_batch{0};  ///< See RelayOptions::smallest_batch.
   /// The names of the rules, such as `batch`, whose options the caller has set explicitly. Any other option that has
   /// its default yields to the store's rule.
   std::vector<std::string> named{};
   /// See RunnerOptions::idle_poll. The store's rule sets it, unless `poll` or `recovery` is given.
   Duration idle_poll{0};
-  bool probes_in_proportion{false};  ///< See RelayOptions::probes_in_proportion.
   /// It is for the routes that have none of their own, and does not apply to subscriptions or their route.
   std::optional<Duration> max_age{};
 };
@@ -128,11 +126,9 @@ struct Connectors {
   std::function<void(const std::string& url)> check_url{};
   /// Returns Route::timeout for a URL. It may be empty.
   std::function<Duration(std::string_view url)> timeout_of{};
-  /// Returns a route's URL with the options that a store's rules add to it. It may be empty.
-  std::function<std::string(const std::string& url, const StoreRules&)> url_by_rules{};
   /// Throws InvalidEvent if the URL gives that event no address, and opens nothing. It may be empty.
   std::function<void(const std::string& url, const Event&)> check_address{};
-  /// Returns the event types for which the destination at a URL has handlers. Under the preset `production`, they
+  /// Returns the event types for which the destination at a URL has handlers. Except with the preset `device`, they
   /// become the route's `event_types`. The function may be empty.
   std::function<std::set<std::string>(const std::string& url)> event_types_of{};
 };

@@ -1,6 +1,7 @@
 #pragma once
 // The rules of a store: settings, such as the order or the retention, that are kept in the store itself and so apply to
-// all processes that open it. A preset is a named set of recommended rules. See docs/concepts/rules.md.
+// all processes that open it. A preset is a named set of rules, and a new store gets `production`. See
+// docs/concepts/rules.md.
 
 #include <cstdint>
 #include <map>
@@ -28,7 +29,7 @@ struct RuleSpec {
   std::string_view name;
   Type type;
   Force force;
-  std::string_view by_default;  ///< What applies without the rule.
+  std::string_view by_default;  ///< What applies without the rule; see StoreRules::value_or_default().
   std::string_view production;  ///< The value in that preset, or nothing if it has none.
   std::string_view device;
   std::string_view help;
@@ -44,9 +45,9 @@ using RuleValues = std::map<std::string, std::string, std::less<>>;
 
 struct Rule {
   enum class Origin {
-    url,      ///< It was an option in the URL of an `init` without a preset. Such a rule is never binding.
+    url,      ///< It was an option in the URL of `init`, on a store without a preset. Such a rule is never binding.
     preset,   ///< It is part of the store's preset.
-    init,     ///< It was given to `init` together with a preset.
+    init,     ///< It was given to `init`, on a store with a preset.
     command,  ///< change_rules() has set it, as `waybill rules` does.
   };
   std::string value{};
@@ -74,6 +75,8 @@ class StoreRules {
   [[nodiscard]] const Rule* find(std::string_view name) const;
   /// Returns the rule's value, or an empty text if find() finds none.
   [[nodiscard]] std::string value(std::string_view name) const;
+  /// Returns the rule's value, or else what applies without it in such a store.
+  [[nodiscard]] std::string value_or_default(std::string_view name, const StoreTraits& store) const;
   /// Returns whether the rule holds for a process that asks for something else.
   [[nodiscard]] bool binds(std::string_view name) const;
   /// Returns the value that applies to a process which asks for `asked`, and logs a difference. An empty `asked` means
@@ -103,7 +106,7 @@ StoreRules change_rules(IEventRepository& store, const RuleValues& changes, cons
 /// Returns a line for each rule that differs, as in `order: none -> aggregate`.
 [[nodiscard]] std::vector<std::string> rule_changes(const StoreRules& before, const StoreRules& after);
 
-/// Returns what `waybill doctor` says of the rules, and of relays that don't follow them. Throws StorageError.
+/// Returns what `waybill doctor` says of the rules. Throws StorageError.
 [[nodiscard]] std::vector<Finding> rule_findings(IEventRepository& store);
 
 }  // namespace waybill

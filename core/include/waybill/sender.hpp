@@ -73,7 +73,7 @@ class ISender {
   /// effect only if the relay keeps no order. Within one claim, they always wait for each other.
   [[nodiscard]] virtual bool overlaps_claims() const { return false; }
   /// Returns the time after which the sender gives a delivery up, or 0. The relay lowers its concurrency when
-  /// deliveries queue up at the destination for half of that time, and with a preset it begins with few of them. With 0
+  /// deliveries queue up at the destination for half of that time, and it begins with few of them. With 0
   /// it does neither.
   [[nodiscard]] virtual Duration timeout() const { return Duration{0}; }
   /// Asks the sender, before its first advance(), to leave all waiting to `poller`, which it creates if that is empty.

@@ -1,6 +1,8 @@
 #pragma once
 // The properties and capabilities that a store reports about itself, so that no code has to infer them from its URL.
 
+#include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +16,17 @@ struct FixedFields {
   std::optional<std::string> publish_channel{};
   std::optional<std::string> topic{};
   std::optional<std::string> routing_key{};
+};
+
+/// The rows in which another `max_retry_count` than kDefaultAttempts means "not set", as it did when they were written.
+struct FormerDefaultAttempts {
+  std::vector<std::int32_t> limits{};
+  std::int64_t last_id{INT64_MAX};
+
+  /// Returns what the row's limit means today.
+  [[nodiscard]] std::int32_t limit_of(std::int64_t id, std::int32_t limit) const noexcept {
+    return id <= last_id && std::find(limits.begin(), limits.end(), limit) != limits.end() ? kDefaultAttempts : limit;
+  }
 };
 
 /// The answer of IEventRepository::store_traits(). The defaults are safe for any store.
@@ -35,9 +48,9 @@ struct StoreTraits {
   FixedFields fixed_fields{};
   /// Tells the stores in one `file` apart. It is empty for Waybill's own table.
   std::string name_in_file{};
-  /// An event has one of these as its `max_retry_count` if its producer sets none. RetryPolicy::attempts() replaces
-  /// only those. The list is empty if the limit is the application's in any case.
-  std::vector<std::int32_t> default_attempts{NewEvent{}.max_retry_count};
+  /// The table's mapping supplies `max_retry_count`, so no retry policy replaces it.
+  bool has_own_attempt_limit{false};
+  FormerDefaultAttempts former_default_attempts{};
   /// The table may keep times without a zone, and nobody has named one, so an event's times may be off by hours.
   bool may_have_local_times{false};
 };

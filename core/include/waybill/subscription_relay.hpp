@@ -25,6 +25,8 @@ struct SubscriptionOptions {
   /// Returns Route::timeout for a subscription's URL. A batch may then outlast its lease, which step() and finish()
   /// extend if they are called by StepResult::next_due. It may be empty.
   std::function<Duration(std::string_view url)> timeout_of{};
+  /// Nobody has chosen `relay.claim.dead_head`, so a dead delivery blocks in a subscription that asks for order itself.
+  bool is_dead_head_unset{false};
 };
 
 /// Serves all subscriptions of a store over one connection. A step queues new events, records outcomes and claims more,

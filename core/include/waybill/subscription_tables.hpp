@@ -49,7 +49,8 @@ class ISubscriptionTables {
   struct Held {
     static constexpr Timestamp kNever = Timestamp::max();
     Id event{0};
-    Id aggregate{0};        ///< The number is a hash of the aggregate's type and id.
+    /// A hash of the aggregate's type and id. It is inverted, and so negative, while the event is scheduled for later.
+    Id aggregate{0};
     Timestamp due{kNever};  ///< The time is kNever if the delivery is dead or behind an earlier one of its aggregate.
     bool dead{false};
     std::int32_t attempts{0};
@@ -195,7 +196,8 @@ class ISubscriptionTables {
   [[nodiscard]] virtual Ids held_aggregates(Id subscription, IdList aggregates) = 0;
   virtual void put_held(Id subscription, std::span<const Held> rows) = 0;
   virtual void erase_held(Id subscription, IdList events) = 0;
-  /// Makes every delivery that is behind another due at `now`.
+  /// Makes every delivery that is behind another due at `now`, and those that wait for their event's time in an
+  /// aggregate. The next claims put each where it belongs.
   virtual void free_held(Id subscription, Timestamp now) = 0;
   /// Finds the deliveries whose wait began after `ahead`, which happens when the clock is set back, and lets those
   /// waits begin again at `now`. Returns how many there were.

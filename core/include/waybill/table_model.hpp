@@ -83,8 +83,8 @@ struct TableModel {
                                                      std::string_view layout);
 /// Returns what the model makes the same for all events, whichever form of its layout fits.
 [[nodiscard]] FixedFields fixed_fields(const TableModel& model);
-/// Returns StoreTraits::default_attempts for such a table, or without a model for Waybill's own.
-[[nodiscard]] std::vector<std::int32_t> default_attempts(const std::optional<TableModel>& model);
+/// Returns StoreTraits::has_own_attempt_limit for such a table.
+[[nodiscard]] bool has_own_attempt_limit(const TableModel& model);
 /// The columns of biz_outbox_event that a model may name, for messages.
 [[nodiscard]] const std::vector<std::string>& model_columns();
 /// Throws ConfigError: a name that is none, a column that is needed and missing, a status value that can't be.

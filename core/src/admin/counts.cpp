@@ -48,7 +48,7 @@ std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, 
       static_cast<std::size_t>(std::count_if(sample.begin(), sample.end(), is_timed)) >= admin::kBacklogSampleSize;
   std::optional<Timestamp> oldest = may_be_scheduled ? std::nullopt : counted;
   for (const Event& event : sample) {
-    if (is_scheduled(event) && !is_due(event, now)) continue;
+    if (awaits_first_time(event) && !is_due(event, now)) continue;
     const Timestamp since = std::min(waiting_since(event), Timestamp::max() - moved) + moved;
     oldest = std::min(since, oldest.value_or(since));
   }

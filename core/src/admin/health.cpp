@@ -96,7 +96,7 @@ void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health)
 void find_oldest_events(admin::StoreInspector& inspector, Timestamp oldest, StoreHealth& health) {
   for (const Event& event : inspector.backlog_sample()) {
     const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
-    if (at == health.routes.size() || (is_scheduled(event) && !is_due(event, inspector.now()))) continue;
+    if (at == health.routes.size() || (awaits_first_time(event) && !is_due(event, inspector.now()))) continue;
     DestinationHealth& route = health.routes[at];
     const Timestamp since = std::max(waiting_since(event), oldest);
     if (route.oldest && *route.oldest <= since) continue;

@@ -213,9 +213,10 @@ std::optional<Problem> StoreInspector::stale_lease_problem_of(
   return problem;
 }
 
-// Returns whether an unfinished event can't be claimed now, because it is dead or not yet due.
+// Returns whether an unfinished event holds its aggregate and can't be claimed now, because it is dead or not yet due.
 bool StoreInspector::is_blocker(const Event& predecessor) const {
-  return predecessor.publish_status != Status::in_progress && !is_claimable(predecessor, now_);
+  return predecessor.publish_status != Status::in_progress && !is_claimable(predecessor, now_) &&
+         holds_aggregate(predecessor, now_);
 }
 
 // Returns the first earlier event of the aggregate that is dead or not yet due, or else the first unfinished one. That
@@ -229,6 +230,7 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
   std::vector<Event> events = store_.query(filter, {kMaxEventsReadPerAggregate, false, {}, false});
   events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
                events.end());
+  std::erase_if(events, [&](const Event& one) { return !holds_aggregate(one, now_); });
   if (events.empty()) return std::nullopt;
   const auto blocker = std::find_if(events.begin(), events.end(), [&](const Event& one) { return is_blocker(one); });
   return std::move(blocker != events.end() ? *blocker : events.front());
@@ -325,7 +327,7 @@ void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> de
     const RouteState* route = route_of(event);
     Aggregate& state_of_aggregate = aggregates[{event.aggregate_type, event.aggregate_id}];
     if (state_of_aggregate.waiting == nullptr && is_blocker(event)) state_of_aggregate.waiting = &event;
-    if (route == nullptr || is_blocker(event)) continue;
+    if (route == nullptr || is_blocker(event) || !holds_aggregate(event, now_)) continue;
     if (event.publish_status == Status::in_progress) {
       if (event.lock_until > now_) count(event, explain_lease(event));  // Any relay takes back one that has run out.
       continue;

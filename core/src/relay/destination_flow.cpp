@@ -129,7 +129,7 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
 // those of all others.
 FlowSettings DestinationFlow::settings_for_whole_destination(FlowSettings settings) const noexcept {
   if (endpoint_fields_.any() && newly_failing_endpoints_ < kMinFailingEndpointsForOutage)
-    settings.probing_rules.while_failing = false;
+    settings.limits_retries_after_streak = false;
   return settings;
 }
 
@@ -225,8 +225,6 @@ PausedEndpoint DestinationFlow::as_paused_endpoint(const EndpointStates::value_t
           entry.flow.next_try_time(settings) - settings.clock_offset, entry.last_error};
 }
 
-// An endpoint is reported as failing only with the probing flags that a preset turns on (see flow_control.hpp).
-// Otherwise only the whole destination can be.
 void DestinationFlow::report_changes(EndpointChanges& news, const FlowSettings& settings) {
   for (auto* const one : unhealthy_endpoints_) {
     EndpointState& entry = one->second;
@@ -235,8 +233,7 @@ void DestinationFlow::report_changes(EndpointChanges& news, const FlowSettings& 
       if (is_down) news.paused.push_back(as_paused_endpoint(*one, settings));
       if (!is_down) news.back.push_back(one->first.name(endpoint_fields_));
     }
-    const bool is_failing =
-        entry.flow.is_failing() && (settings.probing_rules.while_failing || settings.probing_rules.in_proportion);
+    const bool is_failing = entry.flow.is_failing();
     if (std::exchange(entry.is_reported_failing, is_failing) != is_failing) {
       if (is_failing) news.failing.push_back(as_paused_endpoint(*one, settings));
       if (!is_failing) news.recovered.push_back(one->first.name(endpoint_fields_));
@@ -254,8 +251,7 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
     const FlowControl& flow = one->second.flow;
     if (state.limits.size() < kMaxEndpointsInStatus)
       flow.report_limits(one->first.name(endpoint_fields_), state.limits);
-    if (flow.is_failing() && (settings.probing_rules.while_failing || settings.probing_rules.in_proportion) &&
-        !whole_destination_.is_failing() &&
+    if (flow.is_failing() && !whole_destination_.is_failing() &&
         flow.failure_run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
       state.failing_since = flow.failure_run()->since - offset;
       state.failing_endpoint = one->first.name(endpoint_fields_);

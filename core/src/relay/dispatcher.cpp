@@ -41,7 +41,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       random_(std::move(random)),
       log_(std::move(log)),
       store_clock_(std::move(store_clock)),
-      store_default_max_attempts_(store.default_attempts),
+      has_final_attempt_limits_(store.has_own_attempt_limit || !store_clock_),
+      former_default_attempts_(store.former_default_attempts),
       age_limit_(store) {
   require(!routes_.empty(), "a relay needs at least one destination");
   require(options_.claim.limit > 0, "the batch must be at least 1");
@@ -184,7 +185,8 @@ bool Dispatcher::accept_claimed_events(std::vector<Event> claimed, Passes passes
     for (std::size_t extra = passes[at].events(); extra < events.size(); ++extra) release(events[extra], done);
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
-    raise_attempt_limits(routes_[at], events);
+    // The row gets this limit with its first failure, so an event that arrives at once costs no write for it.
+    for (Event& event : events) event.max_retry_count = attempt_limit(routes_[at], event.id, event.max_retry_count);
     // The budget runs from the claim, as the lease does, so it is shorter for each route that has had to wait.
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
@@ -216,14 +218,9 @@ void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, T
   });
 }
 
-// The row gets the new limit with its first failure, so an event that arrives at once costs no write for it.
-void Dispatcher::raise_attempt_limits(const Route& route, std::vector<Event>& events) const {
-  const std::int32_t attempts = route.retry.attempts();
-  for (Event& event : events)
-    if (event.max_retry_count < attempts &&
-        std::find(store_default_max_attempts_.begin(), store_default_max_attempts_.end(), event.max_retry_count) !=
-            store_default_max_attempts_.end())
-      event.max_retry_count = attempts;
+std::int32_t Dispatcher::attempt_limit(const Route& route, std::int64_t id, std::int32_t stored) const {
+  const bool is_set = has_final_attempt_limits_ || former_default_attempts_.limit_of(id, stored) != kDefaultAttempts;
+  return is_set ? stored : route.retry.attempt_limit();
 }
 
 // A crash costs every claimed event an attempt, even one that has not begun. So an event that may be the cause of
@@ -283,7 +280,10 @@ void Dispatcher::settle_expired_lease(const ExpiredLease& lease, Timestamp now, 
   Settlement settlement{
       lease.token, Command::expire, now, std::string(kLeaseExpired),
       cancels_dead_event(options_, route < routes_.size() ? &routes_[route] : nullptr, lease.event_type)};
-  if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
+  // An expiry stores no limit, so the row's own holds too.
+  std::int32_t limit = lease.max_retry_count;
+  if (route < routes_.size()) limit = std::min(limit, attempt_limit(routes_[route], lease.token.id, limit));
+  if (std::int64_t{lease.retry_count} + 1 >= limit) settlement.next_retry_time.reset();
   done.add(std::move(settlement), route, lease.event_type);
 }
 

@@ -78,8 +78,8 @@ class Dispatcher {
   /// is_crash_suspect()) and would not be delivered alone.
   [[nodiscard]] bool must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route,
                                                      std::size_t claimed, Passes& passes, Timestamp now);
-  /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.
-  void raise_attempt_limits(const Route& route, std::vector<Event>& events) const;
+  /// Returns how many attempts a row with this `max_retry_count` gets: those of the retry policy if it is not set.
+  [[nodiscard]] std::int32_t attempt_limit(const Route& route, std::int64_t id, std::int32_t stored) const;
   void collect_route_settlements(std::size_t route, Timestamp now, PendingSettlements& done);
 
   std::vector<Route> routes_;
@@ -91,8 +91,9 @@ class Dispatcher {
   std::function<double()> random_;
   LogSink log_;
   Clock store_clock_;
-  std::vector<std::int32_t> store_default_max_attempts_;  ///< See StoreTraits.
-  AgeLimit age_limit_;                                    ///< It is used for routes that have a max_age.
+  bool has_final_attempt_limits_;  ///< The application's table or a subscription has decided them.
+  FormerDefaultAttempts former_default_attempts_;
+  AgeLimit age_limit_;  ///< It is used for routes that have a max_age.
   StopRequest stop_;
   bool was_delivery_forbidden_{false};                ///< RelayOptions::may_deliver has forbidden the last claim.
   std::deque<OutcomeSettler> outcome_settlers_;       ///< There is one for each route.

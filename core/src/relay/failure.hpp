@@ -7,8 +7,6 @@ namespace waybill {
 
 /// This reason is recorded for the attempt that a lease costs when it runs out.
 inline constexpr std::string_view kLeaseExpired = "lease expired";
-/// The retry policy for a store that can't raise an event's limit of five attempts. Its four delays span three days.
-inline constexpr std::string_view kFiveAttemptRetryPolicy = "10s,10m,6h,3d";
 
 /// Returns whether a claimed event has failed before.
 [[nodiscard]] inline bool is_retry(const Event& event) noexcept { return event.fail_reason && event.next_retry_time; }

@@ -34,9 +34,6 @@ inline constexpr std::size_t kMaxLastingErrors = 16;
 /// pauses, while a receiver that refuses everything gets no more than the largest round after each.
 inline constexpr std::size_t kProbeBatchGrowth = 4;
 inline constexpr std::size_t kMaxProbeBatchSize = 1000;
-/// Without a preset, an event that may be refused through its own fault is deferred after its third probe, its ninth,
-/// and so on, so that another event gets to be the probe.
-inline constexpr unsigned kProbesBeforeDeferral = 3;
 /// When claims have doubled to this size after a pause, they are no longer limited. No usual batch is larger.
 inline constexpr std::size_t kRampEndClaimSize = 1024;
 /// If a probe has been due for this long, there is probably no event to send as one. The time allows for relays that
@@ -53,13 +50,13 @@ inline constexpr Duration kMaxProbeDuration = std::chrono::minutes{1};
 /// An event that has lost this many attempts counts as proven bad. At a receiver that fails one request in five, only
 /// one good event in 3,000 fails so often.
 inline constexpr std::int32_t kPoisonEventAttempts = 5;
-/// An event that is refused while others arrive waits longer each time, as under the presets' retry policy.
+/// An event that is refused while others arrive waits longer each time, as under the default retry policy.
 inline constexpr double kRefusedWaitGrowthFactor = 1.5;
 inline constexpr Duration kMaxRefusedEventDelay = 5min;
 /// The most refused events that are remembered for one endpoint. They take about 6 MB.
 inline constexpr std::size_t kMaxRememberedRefusals = 100'000;
-/// The longest retry delay after a failure that cost no attempt, under a policy without `attempts`. The first delay of
-/// such a policy may be minutes, and an event must be available as a probe sooner.
+/// The longest retry delay after a failure that cost no attempt, for an event with a limit of its own. The first delay
+/// of its policy may be minutes, and an event must be available as a probe sooner.
 inline constexpr Duration kMaxUnchargedRetryDelay = 5s;
 
 // Limits.

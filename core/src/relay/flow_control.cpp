@@ -1,12 +1,11 @@
 // Implements one endpoint's flow control: when to pause and probe it, when to cut its limits, and what a failure costs
 // the event. flow_limits.cpp works out the limits themselves. A "refusal" is an answer such as 429 that costs no
-// attempt, and a "run" is the failures since the last delivery. The top of flow_control.hpp has the rules, explains
-// "preset", and follows a 429 to its end.
+// attempt, and a "run" is the failures since the last delivery. The top of flow_control.hpp has the rules, and follows
+// a 429 to its end.
 //
 // `tried` describes the start of the delivery whose outcome has come. Moments have rising sequence numbers, so
 // `tried.started_at.sequence_number > pause_start_seq_` means that the request was sent after the pause began. An
-// outcome is `in_doubt` if it may concern only its event, and `never_counts` marks a refusal. Presets set the
-// `probing_rules` flags.
+// outcome is `in_doubt` if it may concern only its event, and `never_counts` marks a refusal.
 
 #include "relay/flow_control.hpp"
 
@@ -24,19 +23,16 @@ using Kind = Outcome::Kind;
 /// Returns whether a repeated failure costs this event an attempt only if another event was delivered in between. That
 /// is so if the event's limit of attempts is the retry policy's, and not one that its producer has chosen.
 bool needs_success_between_failures(const Event& event, const FlowSettings& settings) {
-  return settings.probing_rules.while_suspect && settings.retry_policy != nullptr &&
-         event.max_retry_count == settings.retry_policy->attempts();
+  return settings.retry_policy != nullptr && event.max_retry_count > kPoisonEventAttempts &&
+         event.max_retry_count == settings.retry_policy->attempt_limit();
 }
 
 bool is_poison_event(const Event& event, const FlowSettings& settings) {
   return needs_success_between_failures(event, settings) && event.retry_count >= kPoisonEventAttempts;
 }
 
-/// Returns whether this one outcome pauses the endpoint: it can't be reached, or it refuses and there is no preset.
-bool pauses_at_once(const Outcome& outcome, const FlowSettings& settings) {
-  return outcome.kind == Kind::unavailable &&
-         (!outcome.in_doubt || (outcome.never_counts && !settings.probing_rules.in_proportion));
-}
+/// Returns whether this one outcome pauses the endpoint, because it can't concern only the event.
+bool pauses_at_once(const Outcome& outcome) { return outcome.kind == Kind::unavailable && !outcome.in_doubt; }
 
 Duration retry_after_of(const Outcome& outcome) {
   return std::min(outcome.retry_after.value_or(0s), kMaxHonoredRetryAfter);
@@ -53,9 +49,9 @@ std::size_t FlowControl::claim_limit(Timestamp now) const noexcept {
 }
 
 bool FlowControl::is_limiting_retries(const FlowSettings& settings) const noexcept {
-  return (settings.probing_rules.while_failing &&
+  return (settings.limits_retries_after_streak &&
           (failure_streak_ >= kLongFailureStreak || (is_failure_run_stored_ && is_failing()))) ||
-         (settings.probing_rules.in_proportion && down_since_ && !is_unreachable());
+         (down_since_ && !is_unreachable());
 }
 
 std::size_t FlowControl::retry_limit(Timestamp now, const FlowSettings& settings) const noexcept {
@@ -127,8 +123,7 @@ void FlowControl::record_outcome(const Event& event, const Outcome& outcome, con
 
 void FlowControl::note_answer(const DeliveryStart& tried, SequencedTime now) noexcept {
   // An answer to an earlier request does not take back what the endpoint has said since.
-  if (tried.started_at.sequence_number < pause_start_seq_ && probe_reason_ != ProbeReason::after_ambiguous_failure)
-    return;
+  if (tried.started_at.sequence_number < pause_start_seq_) return;
   if (is_probing() || (ramp_claim_size_ != kUnlimited && tried.started_at.sequence_number > last_ramp_seq_)) {
     ramp_claim_size_ = is_probing() ? 2 : 2 * ramp_claim_size_ < kRampEndClaimSize ? 2 * ramp_claim_size_ : kUnlimited;
     last_ramp_seq_ = now.sequence_number;
@@ -164,8 +159,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
                                SequencedTime now, const FlowSettings& settings) {
   const Duration took = now.time - tried.started_at.time;
   const bool is_event_specific =
-      is_ambiguous_failure(outcome) &&
-      track_refusal(event, outcome, tried.supports_pacing ? now : tried.started_at, took >= kMinOutageDuration);
+      is_ambiguous_failure(outcome) && track_refusal(event, outcome, tried.supports_pacing ? now : tried.started_at);
   const bool has_timed_out = settings.is_near_timeout(took);
   if (is_failed_attempt(outcome) && !has_timed_out) {
     raise_rate(tried);
@@ -178,7 +172,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
       concurrency_limit_ != kNoLimit && last_delivery_.sequence_number < tried.started_at.sequence_number;
   if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, took, settings)))
     cut_concurrency(kLimitCutFactor * static_cast<double>(tried.in_flight_count), "queueing");
-  if (pauses_at_once(outcome, settings) && !is_event_specific) {
+  if (pauses_at_once(outcome) && !is_event_specific) {
     begin_pause(outcome.never_counts ? ProbeReason::after_refusal : ProbeReason::after_unreachable, outcome, tried, now,
                 settings);
     if (!outcome.never_counts) return;
@@ -192,7 +186,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   if (failure_streak_++ == 0) streak_started_at_ = now.time;
   timeout_streak_ += has_timed_out ? 1 : 0;
   last_failure_at_ = now.time;
-  if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_event_specific &&
+  if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome) && !is_event_specific &&
       weight == FailureWeight::full)
     count_ambiguous_failure(event, outcome, tried, now, settings);
   if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !down_since_))
@@ -217,15 +211,13 @@ bool FlowControl::track_lasting_error(const Event& event, const Outcome& outcome
   return true;
 }
 
-bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow) {
+bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, SequencedTime now) {
   if (refused_events_.size() == kMaxRememberedRefusals)
     refused_events_.clear();  // Those that were cancelled would stay for ever.
   const auto [found, is_first] = refused_events_.try_emplace(event.id, RefusedEvent{now.sequence_number});
   RefusedEvent& refused = found->second;
   const std::uint64_t before = std::exchange(refused.last_failure_seq, now.sequence_number);
   refused.not_before = {};
-  refused.is_deferred = ++refused.failure_count == refused.defer_at_failures || is_slow;
-  if (refused.failure_count == refused.defer_at_failures) refused.defer_at_failures *= kProbesBeforeDeferral;
   // No outage in between.
   const bool is_alone = std::exchange(refused.outage_count_at_failure, outage_count_) == outage_count_;
   // If another refused event has been delivered since, the overload hits events by chance, and not this one alone.
@@ -243,8 +235,6 @@ void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& out
   if (++ambiguous_failures_ < kLongFailureStreak && last_delivery_.sequence_number != 0 &&
       now.time - last_delivery_.time < kMinOutageDuration)
     return;
-  if (!settings.probing_rules.in_proportion)
-    return begin_pause(ProbeReason::after_ambiguous_failure, outcome, tried, now, settings);
   // The endpoint can be reached again, so new events need not wait for each other, even if the first ones hang.
   if (is_unreachable() && tried.started_at.sequence_number > pause_start_seq_) probe_reason_ = ProbeReason::none;
   // While the endpoint is down, only a failed probe counts as a further outage.
@@ -342,8 +332,8 @@ unsigned FlowControl::repeated_refusals_of(const Event& event) const {
   return found == refused_events_.end() ? 0 : found->second.repeated_refusals;
 }
 
-std::optional<Duration> FlowControl::uncharged_retry_delay(const Event& event, const Outcome& outcome,
-                                                           const FlowSettings& settings) const {
+Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& outcome,
+                                            const FlowSettings& settings) const {
   if (const unsigned repeats = outcome.never_counts ? repeated_refusals_of(event) : 0) {
     const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedWaitGrowthFactor, repeats)}, kMaxRefusedEventDelay);
     return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
@@ -351,15 +341,8 @@ std::optional<Duration> FlowControl::uncharged_retry_delay(const Event& event, c
   // The Retry-After of an endpoint that is down is kept here and not in the store, so `waybill try` can overrule it.
   const auto found = refused_events_.find(event.id);
   const bool is_kept_here =
-      pauses_at_once(outcome, settings) || (found != refused_events_.end() && found->second.not_before != Timestamp{});
+      pauses_at_once(outcome) || (found != refused_events_.end() && found->second.not_before != Timestamp{});
   const Duration retry_after = is_kept_here ? 0s : retry_after_of(outcome);
-  // Without a preset, the event keeps its due time and so is the next probe, unless it is deferred to let another try.
-  if (outcome.kind == Kind::unavailable && !settings.probing_rules.in_proportion) {
-    if (found == refused_events_.end() || !found->second.is_deferred) return std::nullopt;
-    const Duration pause =
-        std::min(std::max(pause_length_, settings.breaker_options.first_pause), settings.breaker_options.max_pause);
-    return std::max(retry_after, pause + std::min(pause, kDownStateTimeout / 2));
-  }
   if (!needs_success_between_failures(event, settings))
     return std::max(retry_after, std::min(settings.retry_policy->delay(1, 0), kMaxUnchargedRetryDelay));
   return std::max(retry_after, settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0));

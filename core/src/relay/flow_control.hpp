@@ -21,13 +21,7 @@
 //  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //
-// These are the rules with a preset (defined below). Without one, the flags of FlowSettings::probing_rules are off by
-// default: a single refusal pauses the endpoint, pauses double, and each `retry_policy` outcome costs an attempt.
-//
-// What happens to an event that gets HTTP 429 depends on whether its store has a preset. A preset is a named set of
-// recommended settings, `production` or `device`, that is kept in the store and given once, as in `waybill init
-// --preset production`. Both set `on-failing=wait`, `probes=proportional` and a retry policy of 40 attempts, which turn
-// on the flags of FlowSettings::probing_rules. With a preset:
+// This is what happens to an event that gets HTTP 429:
 //
 //  1. The HTTP transport (http_outcome.cpp) reports the outcome `unavailable` with the Retry-After and three flags:
 //     `never_counts` (it must cost no attempt), `in_doubt` (it may concern only this event) and `overloaded`.
@@ -48,10 +42,6 @@
 //     for a longer Retry-After). Such a refusal neither cuts the rate nor counts towards a pause.
 //  8. The next delivery ends the condition `down` and releases all retries. Each delivery raises the rate a little,
 //     until the limit is gone.
-//
-// Without a preset, the 429 starts a pause for all events (begin_pause()) that lasts at least for the Retry-After. The
-// event is released with its due time unchanged, so it is usually the probe after the pause. A 429 for a request with
-// several events has the same effect, with or without a preset. No event loses an attempt in these cases either.
 
 #include <algorithm>
 #include <array>
@@ -83,20 +73,18 @@ struct DeliveryStart {
   bool supports_pacing{false};           ///< The sender can keep to a rate. One that sends whole batches can't.
 };
 
-/// The settings of the flow control, which come from the route and from the rules of its store.
+/// The settings of the flow control, which come from the route.
 struct FlowSettings {
   BreakerOptions breaker_options{};
-  Probing probing_rules{};
   const RetryPolicy* retry_policy{nullptr};  ///< Required for the questions about what a failure costs.
   Duration timeout{0};                       ///< The timeout of one delivery. With 0, queueing is not detected.
   Duration clock_offset{0};                  ///< How far the flow control's time is ahead of the store's.
+  bool limits_retries_after_streak{true};    ///< See DestinationFlow::settings_for_whole_destination().
 
   /// Returns whether the pauses of an outage grow in proportion to its length. Otherwise they double.
-  [[nodiscard]] bool has_proportional_pauses() const {
-    return probing_rules.in_proportion && !breaker_options.always_doubles;
-  }
+  [[nodiscard]] bool has_proportional_pauses() const { return !breaker_options.always_doubles; }
   /// Returns whether the first requests are few, until answers have shown how many the endpoint can take.
-  [[nodiscard]] bool starts_slowly() const { return probing_rules.in_proportion && timeout > Duration{0}; }
+  [[nodiscard]] bool starts_slowly() const { return timeout > Duration{0}; }
   [[nodiscard]] bool is_near_timeout(Duration took) const { return timeout > Duration{0} && took > timeout / 2; }
 };
 
@@ -160,14 +148,14 @@ class FlowControl {
 
   // What a failure costs.
 
-  /// Returns how many attempts the outcome `retry_policy` costs: none, one, or all that are left. `was_failing` says
+  /// Returns how many attempts the outcome `retry` costs: none, one, or all that are left. `was_failing` says
   /// that the event was sent to a destination that was known to be failing.
   [[nodiscard]] std::int32_t attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
                                                 const FlowSettings& settings) const;
   /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
-  /// retry_limit() may still hold it back. With nullopt, the event keeps its old due time.
-  [[nodiscard]] std::optional<Duration> uncharged_retry_delay(const Event& event, const Outcome& outcome,
-                                                              const FlowSettings& settings) const;
+  /// retry_limit() may still hold it back.
+  [[nodiscard]] Duration uncharged_retry_delay(const Event& event, const Outcome& outcome,
+                                               const FlowSettings& settings) const;
   /// Returns how often the event was refused again although other events were delivered in between.
   [[nodiscard]] unsigned repeated_refusals_of(const Event& event) const;
   /// Returns the length of the next pause: a fifth of the time that the trouble has lasted, within the settings'
@@ -214,18 +202,13 @@ class FlowControl {
 
  private:
   /// Says why new events go one at a time.
-  enum class ProbeReason : std::uint8_t { none, after_unreachable, after_refusal, after_ambiguous_failure };
+  enum class ProbeReason : std::uint8_t { none, after_unreachable, after_refusal };
   /// What is remembered of an event that found the endpoint unavailable, perhaps through its own fault.
   struct RefusedEvent {
     std::uint64_t last_failure_seq{0};         ///< The SequencedTime::sequence_number of its last failure.
     std::uint64_t outage_count_at_failure{0};  ///< The value of outage_count() at that failure.
     unsigned repeated_refusals{0};             ///< See repeated_refusals_of().
-    unsigned failure_count{0};
-    /// Without a preset, the same event would be every probe. So at this number of failures it is deferred, which lets
-    /// another event be the probe.
-    unsigned defer_at_failures{flow_constants::kProbesBeforeDeferral};
-    bool is_deferred{false};
-    Timestamp not_before{};  ///< See take_retry_after().
+    Timestamp not_before{};                    ///< See take_retry_after().
   };
   /// A possible outage. It begins when an event finds the endpoint unavailable, and ends when a later request gets an
   /// answer. If the relay was raising the load when it began, the load has probably caused it.
@@ -240,9 +223,8 @@ class FlowControl {
   void note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                     const FlowSettings& settings);
   /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
-  /// has failed in this way before, and other events were delivered in between. `is_slow` says that the failure took
-  /// long, which defers the event at once (see RefusedEvent).
-  [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow);
+  /// has failed in this way before, and other events were delivered in between.
+  [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now);
   /// Returns whether the event has last failed with an error that has lasted, and now fails with another one.
   [[nodiscard]] bool track_lasting_error(const Event& event, const Outcome& outcome);
   /// Returns how much this failure says about the endpoint, rather than about the event.

@@ -226,13 +226,6 @@ bool Gate::isolate(Pass& pass, Timestamp now) {
   return gate.isolate(pass, gate.flow_time_from_store_time(now));
 }
 
-void Gate::set_probing(Probing probing) {
-  const LockedGate gate(*this);
-  own_->probing_rules = probing;
-}
-
-Probing Gate::probing() const { return LockedGate(*this).settings().probing_rules; }
-
 void Gate::set_paused(bool paused) { paused_ = paused; }
 
 bool Gate::is_paused() const { return paused_; }

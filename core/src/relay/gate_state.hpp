@@ -48,7 +48,6 @@ struct Gate::Shared {
 
 /// What holds for one store's gate alone. The shared mutex guards it.
 struct Gate::Own {
-  Probing probing_rules;
   Duration clock_offset{0};            ///< See FlowSettings.
   bool was_last_batch_refused{false};  ///< Its last batch found the destination unavailable.
   std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries;  ///< See LockedGate::add_hanging_delivery().
@@ -66,7 +65,7 @@ class LockedGate {
       : gate_(gate),
         shared_(*gate.shared_),
         lock_(shared_.mutex),
-        settings_{shared_.breaker_options, gate.own_->probing_rules, retry, timeout, gate.own_->clock_offset} {}
+        settings_{shared_.breaker_options, retry, timeout, gate.own_->clock_offset} {}
 
   [[nodiscard]] DestinationFlow& flow() const noexcept { return shared_.flow; }
   /// Returns the flow control of the destination as a whole. flow() also has one for each endpoint that is in trouble.

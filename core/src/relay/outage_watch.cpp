@@ -7,9 +7,8 @@
 // one check writes the gates' news to the note, takes over the runs that it finds there, appends the events that
 // announce pauses and resumptions, and finally pauses or resumes the gates as the note says.
 //
-// A gate's "tally" counts its successful and failed batches. Runs are shared only for gates with Probing::while_failing
-// (the rule `on-failing=wait`). A gate's time is ahead of the store's by its `clock_offset`, so a run is shifted by
-// that whenever it passes between the two.
+// A gate's "tally" counts its successful and failed batches. A gate's time is ahead of the store's by its
+// `clock_offset`, so a run is shifted by that whenever it passes between the two.
 
 #include <algorithm>
 #include <unordered_map>
@@ -163,16 +162,15 @@ bool OutageWatch::Impl::is_check_due(Duration stopwatch) {
   for (WatchedDestination& one : watched_destinations_) {
     one.current_tally = one.gate->tally();
     needs_check_ = needs_check_ || one.has_new_successes() || one.has_new_failures();
-    if (const LockedGate gate(*one.gate); gate.settings().probing_rules.while_failing) {
-      gate.flow().for_each_flow_control([this](const FailureUnit&, const FlowControl& flow) {
-        has_failure_runs_ = has_failure_runs_ || flow.failure_run();
-      });
-      // The gate has news if it has a run that is not stored yet and would fit, or if its stored runs have changed.
-      const EndpointFailureRuns noted = lasting_failure_runs(gate, true);
-      needs_check_ = needs_check_ ||
-                     (noted.size() < kMaxStoredFailureRuns && !lasting_failure_runs(gate, false).empty()) ||
-                     !std::is_permutation(noted.begin(), noted.end(), one.stored_runs.begin(), one.stored_runs.end());
-    }
+    const LockedGate gate(*one.gate);
+    gate.flow().for_each_flow_control([this](const FailureUnit&, const FlowControl& flow) {
+      has_failure_runs_ = has_failure_runs_ || flow.failure_run();
+    });
+    // The gate has news if it has a run that is not stored yet and would fit, or if its stored runs have changed.
+    const EndpointFailureRuns noted = lasting_failure_runs(gate, true);
+    needs_check_ = needs_check_ ||
+                   (noted.size() < kMaxStoredFailureRuns && !lasting_failure_runs(gate, false).empty()) ||
+                   !std::is_permutation(noted.begin(), noted.end(), one.stored_runs.begin(), one.stored_runs.end());
     // Each further failure of a destination that answers quickly would cost a check, so only the first is urgent.
     const bool begins = one.pause_after && one.has_new_failures() && !one.has_outage;
     is_urgent = is_urgent || begins || (one.has_outage && one.has_new_successes());
@@ -204,9 +202,8 @@ void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
   for (WatchedDestination& one : watched_destinations_) {
     if (one.has_new_successes()) (void)end_outage(outages, one.key, now, {});
     if (one.pause_after && one.has_new_failures()) begin_or_pause_outage(one, outages, now);
-    if (one.gate->probing().while_failing)
-      set_stored_failure_runs(outages, one.key,
-                              failure_runs_to_store(*one.gate, stored_failure_runs(outages, one.key), now));
+    set_stored_failure_runs(outages, one.key,
+                            failure_runs_to_store(*one.gate, stored_failure_runs(outages, one.key), now));
   }
 }
 
@@ -219,7 +216,7 @@ bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, 
   if (stopwatch < next_failed_events_search_at_) return false;
   bool has_ended = false;
   for (const WatchedDestination& one : watched_destinations_) {
-    if (!one.has_failed_events || !one.gate->probing().while_failing) continue;
+    if (!one.has_failed_events) continue;
     std::vector<std::pair<FailureUnit, bool>> idle;
     Timestamp asked_at;
     {
@@ -290,7 +287,7 @@ void OutageWatch::Impl::warn(const std::exception& error) {
 bool OutageWatch::Impl::check_outages(IEventRepository& store, Duration stopwatch, bool at_once) {
   const auto has_run = [](const WatchedDestination& one) {
     const LockedGate gate(*one.gate);
-    return gate.settings().probing_rules.while_failing && !lasting_failure_runs(gate, false).empty();
+    return !lasting_failure_runs(gate, false).empty();
   };
   // That check is forced, by pretending that all timers have run out, only if there is an outage or a run of failures
   // to write about.
@@ -308,7 +305,6 @@ bool OutageWatch::Impl::check_outages(IEventRepository& store, Duration stopwatc
     has_store_failed_ = false;
     for (WatchedDestination& one : watched_destinations_) {
       one.stored_tally = one.current_tally;
-      if (!one.gate->probing().while_failing) continue;
       one.stored_runs = stored_failure_runs(outages_, one.key);
       has_changed_gates = adopt_stored_failure_runs(*one.gate, one.stored_runs) || has_changed_gates;
     }

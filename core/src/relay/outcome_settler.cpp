@@ -14,6 +14,7 @@
 #include "relay/gate_state.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/uncounted.hpp"
+#include "waybill/detail/write_once_table.hpp"
 
 namespace waybill {
 namespace {
@@ -57,6 +58,15 @@ std::optional<Duration> delay_of_released_event(const Gate& gate, const Endpoint
   return found != limits->most.end() && found->second == 0 ? std::optional{kShortest} : std::nullopt;
 }
 
+/// Returns a failure that costs no attempt, and still lacks its due time. An event whose limit is used up, as 0 is from
+/// the start, keeps the one attempt that every event has.
+Settlement uncharged_failure(const Event& event, const Outcome& outcome, const std::string& route, Duration took) {
+  Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route, took};
+  if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
+  settlement.charge = {0, std::max(event.max_retry_count, std::min(event.retry_count, INT32_MAX - 1) + 1)};
+  return settlement;
+}
+
 Duration delivery_duration(const EndedEvents::Times& times) {
   return std::max(Duration{0}, times.ended_at - times.started_at);
 }
@@ -85,13 +95,6 @@ void PendingSettlements::add(Settlement settlement, std::size_t route, const std
 void PendingSettlements::release(const Event& event) {
   add(Settlement{token_of(event), Command::release, event.next_retry_time, {}, false}, SIZE_MAX, event.event_type);
   ++counts.released;
-}
-
-Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy) {
-  const bool waits = options.waits_while_failing;
-  return {.while_failing = waits,
-          .while_suspect = waits && policy.attempts() > flow_constants::kPoisonEventAttempts,
-          .in_proportion = options.probes_in_proportion};
 }
 
 bool is_critical(const RelayOptions& options, std::string_view event_type) {
@@ -203,14 +206,13 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
       const std::int32_t attempts = attempts_to_charge(attempted, event, outcome);
       if (attempts == 0) return settle_without_attempt(attempted, event, outcome, done);
       settlement.command = Command::fail;
-      // The dispatcher may have raised the event's limit of attempts to that of the retry policy, but only in memory.
+      // The dispatcher may have set the event's limit of attempts to that of the retry policy, but only in memory.
       // The charge stores that limit along with the cost of this failure.
-      if (event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
-        settlement.charge = {attempts, event.max_retry_count};
+      if (event.max_retry_count == route_.retry.attempt_limit()) settlement.charge = {attempts, event.max_retry_count};
       // A failure without a next time makes the event dead. More than one attempt means all that it had left.
       if (attempts == 1 && !makes_event_dead(event, outcome))
-        settlement.next_retry_time =
-            route_.retry.next_time(attempted.now, event.retry_count + 1, dependencies_.random(), outcome.retry_after);
+        settlement.next_retry_time = route_.retry.next_time(
+            attempted.now, event.retry_count + 1, dependencies_.random(), outcome.retry_after, event.max_retry_count);
       break;
     }
     case Outcome::Kind::rejected:
@@ -233,11 +235,9 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
   if (dies) done.event_infos.back().event_no = event.event_no;
 }
 
-// Returns how many attempts the outcome `retry` costs: none, one, or all that are left. It is always one unless the
-// relay has `on-failing=wait`, under which an outage must not make events dead.
+// Returns how many attempts the outcome `retry` costs: none, one, or all that are left.
 std::int32_t OutcomeSettler::attempts_to_charge(const AttemptContext& attempted, const Event& event,
                                                 const Outcome& outcome) const {
-  if (!dependencies_.options.waits_while_failing) return 1;
   const LockedGate gate(*route_.gate, &route_.retry);
   const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
   const bool is_failing = flow.is_failing() || gate.whole_destination().is_failing();
@@ -253,36 +253,31 @@ void OutcomeSettler::settle_unsent_or_refused(const AttemptContext& attempted, c
     ++done.counts.released;
     return settle_without_attempt(attempted, event, outcome, done);
   }
+  const std::optional<Duration> pause =
+      delay_of_released_event(*route_.gate, attempted.endpoint_limits, event, outcome);
   done.release(event);
-  if (const auto pause = delay_of_released_event(*route_.gate, attempted.endpoint_limits, event, outcome))
-    done.settlements.back().next_retry_time = attempted.now + *pause;
+  if (!pause) return;
+  // A claim beside very many scheduled events looks only so far ahead for pending events that hold their aggregates. It
+  // finds a failed one however late that is due.
+  if (*pause > kHoldHorizon / 2) {
+    done.settlements.back() = uncharged_failure(event, outcome, route_.name, attempted.duration);
+    done.event_infos.back().route_index = route_index_;
+  }
+  done.settlements.back().next_retry_time = attempted.now + *pause;
 }
 
-// The event gets a new due time, which puts it behind the other events, so that the next probe is a different one. If
-// possible it is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold
+// The event gets a new due time, which puts it behind the other events, so that the next probe is a different one. It
+// is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold
 // back during an outage and release after the first delivery, without another write to its row.
 void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                                             PendingSettlements& done) {
-  Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.duration};
-  if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
-  const bool is_held_by_gate = outcome.kind == Outcome::Kind::retry || probing_rules_.in_proportion;
+  Settlement settlement = uncharged_failure(event, outcome, route_.name, attempted.duration);
   unsigned repeats = 0;
   {
     const LockedGate gate(*route_.gate, &route_.retry);
     const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
-    std::optional<Duration> wait = flow.uncharged_retry_delay(event, outcome, gate.settings());
+    settlement.next_retry_time = attempted.now + flow.uncharged_retry_delay(event, outcome, gate.settings());
     repeats = outcome.never_counts ? flow.repeated_refusals_of(event) : 0;
-    if (is_held_by_gate && event.retry_count < event.max_retry_count) {
-      settlement.charge = {0, event.max_retry_count};
-    } else {
-      // Either the gate holds no such retries, or recording a failure would cost an attempt or make the event dead. So
-      // the event is released, and where the gate would have held it, its due time includes the pause.
-      settlement = {token_of(event), Command::release, {}, {}, false};
-      if (is_held_by_gate)
-        wait = std::max(wait.value_or(Duration{0}),
-                        flow.next_pause_length(attempted.now + gate.settings().clock_offset, gate.settings()));
-    }
-    settlement.next_retry_time = wait ? attempted.now + *wait : event.next_retry_time;
   }
   // `repeats` counts how often the event was refused again while others were delivered. The warning is given at one
   // value of that count only, so that it is not repeated for the same event.

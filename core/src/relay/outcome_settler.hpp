@@ -28,9 +28,6 @@ struct PendingSettlements {
   void release(const Event& event);
 };
 
-/// Returns which rules of the flow control these options turn on.
-[[nodiscard]] Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy);
-
 /// Returns whether events of this type are never cancelled automatically.
 [[nodiscard]] bool is_critical(const RelayOptions& options, std::string_view event_type);
 /// Returns whether a dead event of this type is cancelled. The route may be nullptr.
@@ -60,12 +57,7 @@ class OutcomeSettler {
 
   /// The route, and what `setting` refers to, must outlive it. `place` is the route's index.
   OutcomeSettler(const Route& route, std::size_t place, Dependencies setting)
-      : route_(route),
-        route_index_(place),
-        dependencies_(setting),
-        probing_rules_(probing_rules_for(setting.options, route.retry)) {
-    if (route.transport) route.gate->set_probing(probing_rules_);
-  }
+      : route_(route), route_index_(place), dependencies_(setting) {}
 
   /// Reports the outcomes to the gate, and adds one settlement for each event to `done`. `zero` is the store's time
   /// when the window's stopwatch showed 0.
@@ -99,7 +91,6 @@ class OutcomeSettler {
   const Route& route_;
   std::size_t route_index_;
   Dependencies dependencies_;
-  Probing probing_rules_;
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.
   ConsecutiveDeadLetters consecutive_dead_;
 };

@@ -145,7 +145,7 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   const RelayOptions& options = dependencies_.options;
   // A failing destination spares the attempts only of events that were claimed when that was already known. The batch
   // that first shows it to be failing still counts, or a few bad events together would never become dead.
-  const bool was_failing_at_claim = options.waits_while_failing && route_.gate->state().failing_since;
+  const bool was_failing_at_claim = route_.gate->state().failing_since.has_value();
   last_held_events_at_ = window_.stopwatch_time();
   throttle_.set_time_at_stopwatch_zero(LockedGate(*route_.gate).flow_time_from_store_time(now) - last_held_events_at_);
   store_time_at_stopwatch_zero_ = now - last_held_events_at_;

@@ -35,7 +35,7 @@ struct ClaimSettings {
   std::shared_ptr<Gate::Pass> pass{};        ///< The flow control's permit under which the events were claimed.
   bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
   bool is_probe{false};              ///< The destination was down at the claim.
-  /// The destination was failing at the claim; see RelayOptions::waits_while_failing.
+  /// The destination was failing at the claim, so a failure costs no attempt.
   bool was_failing_at_claim{false};
   bool rejects_unreadable{false};  ///< An outcome with Outcome::is_unreadable makes its event dead at once.
 };

@@ -17,21 +17,22 @@ using RuleType = RuleSpec::Type;
 constexpr RuleSpec::Force kBinding = RuleSpec::Force::binding;
 constexpr RuleSpec::Force kFallback = RuleSpec::Force::fallback;
 
-// The presets' retry policy. An earlier release can't parse it and uses its own default, so no relay combines these
-// short waits with only five attempts.
-constexpr std::string_view kPresetRetryPolicy = "exponential:500ms,1.5,6h;attempts=40";
+constexpr std::string_view kDefaultRetry = "exponential:500ms,1.5,6h;attempts=40";
 
 // The columns are: name, type, force, the value without a rule, the values in the presets `production` and `device`
 // (empty if the preset sets none), help text, the choices, and `true` if no store on a server has the rule. A binding
 // rule overrides a process's own option (see StoreRules::resolve()), while a fallback applies only to a process that
 // sets none.
 //
+// The value without a rule must be safe for any store, also an old one with a history: it deletes nothing, and lets no
+// old dead event block. StoreRules::value_or_default() has the few that depend on the store.
+//
 // docs/concepts/rules.md gives the reason for each value of a preset, and a test compares its table with this one.
 constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
     {"preset", RuleType::choice, kBinding, "", "", "", "the preset that has set the rules", kPresets},
-    {"order", RuleType::choice, kBinding, "none", "aggregate", "aggregate",
+    {"order", RuleType::choice, kBinding, "aggregate", "aggregate", "aggregate",
      "whether an event waits for the earlier ones of its aggregate", "none|aggregate"},
-    {"dead-head", RuleType::choice, kBinding, "block", "block", "skip",
+    {"dead-head", RuleType::choice, kBinding, "skip", "block", "skip",
      "whether a dead event holds up the later ones of its aggregate", "block|skip"},
     {"archive-after", RuleType::age, kBinding, "never", "", "", "when finished events move to the archive"},
     {"purge-after", RuleType::age, kBinding, "never", "7d", "1d", "when finished events are deleted"},
@@ -42,23 +43,12 @@ constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
     {"drop_order", RuleType::patterns, kBinding, "", "", "", "topics, from those dropped first to those dropped last",
      "", true},
     {"time_zone", RuleType::text, kBinding, "", "", "", "the zone in which other programs write times"},
-    {"retry", RuleType::retry, kFallback, "1m,5m,30m,2h", kPresetRetryPolicy, kPresetRetryPolicy,
-     "the waits between attempts"},
-    {"retry_on", RuleType::choice, kFallback, "none", "4xx", "4xx", "which refusals over HTTP are tried again",
-     "none|4xx"},
-    {"on-failing", RuleType::choice, kFallback, "count", "wait", "wait",
-     "whether attempts count while a destination fails every event", "count|wait"},
-    {"probes", RuleType::choice, kFallback, "doubling", "proportional", "proportional",
-     "how a destination in trouble is probed", "doubling|proportional"},
+    {"retry", RuleType::retry, kFallback, kDefaultRetry, kDefaultRetry, kDefaultRetry, "the waits between attempts"},
     {"write-once", RuleType::boolean, kFallback, "no", "yes", "yes", "write each row once, after its delivery"},
-    {"batch", RuleType::batch, kFallback, "100", "100..1000", "25..100", "how many events are delivered together"},
-    {"pipeline", RuleType::boolean, kFallback, "no", "yes", "yes", "send to Kafka without waiting for each receipt"},
-    {"idle-poll", RuleType::choice, kFallback, "off", "1s", "",
+    {"batch", RuleType::batch, kFallback, "100..1000", "100..1000", "25..100",
+     "how many events are delivered together"},
+    {"idle-poll", RuleType::choice, kFallback, "1s", "1s", "",
      "how far polling a server slows down while nothing comes", "off|100ms|250ms|500ms|1s|2s|5s"},
-    {"sources", RuleType::boolean, kFallback, "no", "yes", "yes", "a relay runs the sources of its file"},
-    {"check", RuleType::choice, kFallback, "usual", "strict", "strict", "whether `check` warns of every fault",
-     "usual|strict"},
-    {"indexes", RuleType::choice, kFallback, "", "lean", "lean", "which indexes `init` creates", "lean|full"},
     {"profile", RuleType::choice, kFallback, "standard", "", "device", "whether to spare flash and memory",
      "standard|device", true},
     {"recover", RuleType::choice, kFallback, "none", "", "salvage", "what happens to a damaged file",
@@ -97,11 +87,15 @@ std::span<const RuleSpec> rule_specs() noexcept { return kRuleSpecs; }
 
 namespace detail {
 
-const RuleSpec* find_rule_spec(std::string_view name) {
+bool is_same_rule_name(std::string_view one, std::string_view other) {
   const auto plain = [](char c) { return c == '_' ? '-' : c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
-  const auto same = [&](char a, char b) { return plain(a) == plain(b); };
+  return std::equal(one.begin(), one.end(), other.begin(), other.end(),
+                    [&](char a, char b) { return plain(a) == plain(b); });
+}
+
+const RuleSpec* find_rule_spec(std::string_view name) {
   for (const RuleSpec& spec : kRuleSpecs)
-    if (std::equal(name.begin(), name.end(), spec.name.begin(), spec.name.end(), same)) return &spec;
+    if (is_same_rule_name(name, spec.name)) return &spec;
   return nullptr;
 }
 

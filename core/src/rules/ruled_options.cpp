@@ -12,28 +12,11 @@
 namespace waybill {
 namespace {
 
-/// Decides between a process's own value of an option and the store's rule for it.
-class OptionResolver {
- public:
-  OptionResolver(const StoreRules& rules, std::span<const std::string> named, const LogSink& log)
-      : rules_(rules), explicitly_set_names_(named), log_(log) {}
-
-  /// Returns the value that applies. Both `own` and the result are spelled as in a rule. The process counts as asking
-  /// for `own` if that differs from the default or was set explicitly; otherwise the store's rule applies, if there is
-  /// one.
-  [[nodiscard]] std::string operator()(std::string_view name, const std::string& own) const {
-    const bool is_asked =
-        own != detail::find_rule_spec(name)->by_default ||
-        std::find(explicitly_set_names_.begin(), explicitly_set_names_.end(), name) != explicitly_set_names_.end();
-    const std::string value = rules_.resolve(name, is_asked ? own : "", log_);
-    return value.empty() ? own : value;
-  }
-
- private:
-  const StoreRules& rules_;
-  std::span<const std::string> explicitly_set_names_;
-  const LogSink& log_;
-};
+/// Returns `own` if the process asks for it, and otherwise nothing. Both values are spelled as in a rule.
+std::string asked_value(std::string_view name, const std::string& own, std::string_view usual,
+                        std::span<const std::string> named) {
+  return own != usual || std::find(named.begin(), named.end(), name) != named.end() ? own : "";
+}
 
 /// Returns whether the process has set any polling interval itself. That setting is then meant for an idle relay too,
 /// so the rule `idle-poll` is ignored.
@@ -46,39 +29,54 @@ bool has_explicit_poll_interval(const ServiceOptions& options) {
 
 }  // namespace
 
-void apply_order_rules(const StoreRules& rules, Ordering& ordering, DeadHead& dead_head,
-                       std::span<const std::string> named, const LogSink& log) {
-  const OptionResolver resolve(rules, named, log);
-  const bool is_ordered = resolve("order", ordering == Ordering::aggregate ? "aggregate" : "none") == "aggregate";
-  const bool skips = resolve("dead-head", dead_head == DeadHead::skip ? "skip" : "block") == "skip";
-  ordering = is_ordered ? Ordering::aggregate : Ordering::none;
-  dead_head = skips ? DeadHead::skip : DeadHead::block;
+void apply_order_rules(const StoreRules& rules, std::optional<Ordering>& ordering, std::optional<DeadHead>& dead_head,
+                       const StoreTraits& store, const LogSink& log) {
+  const std::string order = rules.resolve("order",
+                                          !ordering                         ? ""
+                                          : ordering == Ordering::aggregate ? "aggregate"
+                                                                            : "none",
+                                          log);
+  const std::string behind_dead = rules.resolve("dead-head",
+                                                !dead_head                    ? ""
+                                                : dead_head == DeadHead::skip ? "skip"
+                                                                              : "block",
+                                                log);
+  ordering = order == "none" ? Ordering::none : Ordering::aggregate;
+  if (!behind_dead.empty())
+    dead_head = behind_dead == "skip" ? DeadHead::skip : DeadHead::block;
+  else if (order == "aggregate" || rules.value_or_default("dead-head", store) == "block")
+    dead_head = DeadHead::block;
 }
 
 Retention retention_by(const StoreRules& rules, Retention own, std::span<const std::string> named, const LogSink& log) {
-  const OptionResolver resolve(rules, named, log);
   const auto apply = [&](std::string_view name, std::optional<Duration>& age) {
-    if (rules.find(name) != nullptr) age = parse_duration(resolve(name, age ? format_duration(*age) : "never"));
+    if (rules.find(name) == nullptr) return;
+    const std::string asked = asked_value(name, age ? format_duration(*age) : "never", "never", named);
+    age = parse_duration(rules.resolve(name, asked, log));
   };
   apply("archive-after", own.archive_after);
   apply("purge-after", own.purge_after);
   return own;
 }
 
-ServiceOptions options_with_rules_applied(const StoreRules& rules, ServiceOptions options, const LogSink& log) {
+ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTraits& store, ServiceOptions options,
+                                          const LogSink& log) {
   options.stores.clear();
-  apply_order_rules(rules, options.ordering, options.dead_head, options.named, log);
+  apply_order_rules(rules, options.ordering, options.dead_head, store, log);
   options.maintenance.retention = retention_by(rules, options.maintenance.retention, options.named, log);
-  const OptionResolver resolve(rules, options.named, log);
-  if (rules.find("retry") != nullptr) options.retry = RetryPolicy::parse(resolve("retry", options.retry.to_string()));
-  options.write_once = resolve("write-once", options.write_once ? "yes" : "no") == "yes";
-  options.waits_while_failing = resolve("on-failing", options.waits_while_failing ? "wait" : "count") == "wait";
-  options.probes_in_proportion =
-      resolve("probes", options.probes_in_proportion ? "proportional" : "doubling") == "proportional";
+  const auto resolve = [&](std::string_view name, const std::string& own, std::string_view usual) {
+    const std::string value = rules.resolve(name, asked_value(name, own, usual, options.named), log);
+    return value.empty() ? rules.value_or_default(name, store) : value;
+  };
+  const ServiceOptions usual;
+  const std::string own_retry = options.retry.to_string();
+  if (const std::string retry = resolve("retry", own_retry, usual.retry.to_string()); retry != own_retry)
+    options.retry = RetryPolicy::parse(retry);
+  options.write_once = resolve("write-once", options.write_once ? "yes" : "no", "no") == "yes";
   if (!has_explicit_poll_interval(options))
-    options.idle_poll = parse_duration(rules.value("idle-poll")).value_or(Duration{0});
+    options.idle_poll = parse_duration(rules.value_or_default("idle-poll", store)).value_or(Duration{0});
   const std::string own_batch = std::to_string(options.batch);
-  if (const std::string batch = resolve("batch", own_batch); batch != own_batch) {
+  if (const std::string batch = resolve("batch", own_batch, std::to_string(usual.batch)); batch != own_batch) {
     const detail::BatchRange range = detail::parse_batch_range(batch);
     options.smallest_batch = range.smallest;
     options.batch = range.largest;

@@ -2,8 +2,8 @@
 // are stored as JSON in one metadata entry ("note"). StoreRules::resolve() decides whether the rule or a process's own
 // option applies when the two differ.
 //
-// Each rule records its origin: `url` (the store's URL in an `init` without a preset), `preset`, `init` (given together
-// with a preset) or `command` (`waybill rules`). A preset is a named set of values, which are copied into the store
+// Each rule records its origin: `url` (the URL of `init`, on a store without a preset), `preset`, `init` (the same on
+// one with a preset) or `command` (`waybill rules`). A preset is a named set of values, which are copied into the store
 // when it is set. A `stamp` is a Rule without a value, which supplies the origin, time and author of a change.
 
 #include <algorithm>
@@ -12,10 +12,10 @@
 #include <utility>
 
 #include "control/json_note.hpp"
-#include "relay/failure.hpp"
 #include "rules/ruled_options.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/background_maintenance.hpp"
+#include "waybill/detail/choice.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/wording.hpp"
@@ -25,6 +25,40 @@ namespace waybill {
 namespace {
 
 constexpr std::array<std::string_view, 4> kRuleOrigins{"url", "preset", "init", "command"};
+
+/// The retry policy for a table that has its own limit of attempts, usually five. Its four delays span three days.
+constexpr std::string_view kFiveAttemptRetryPolicy = "10s,10m,6h,3d";
+
+/// A rule that stores may still have, but that has no effect.
+struct RetiredRule {
+  std::string_view name;
+  std::string_view value;  ///< Waybill behaves as with this.
+  std::string_view replacement;
+
+  [[nodiscard]] bool agrees_with(std::string_view text) const {
+    return !detail::find_choice(detail::trim(text), value == "yes" ? "yes|true|on|1" : value).empty();
+  }
+  [[nodiscard]] std::string explanation() const {
+    return "the rule " + std::string{name} + " is retired, and waybill behaves as with " + std::string{name} + "=" +
+           std::string{value} + "; " + std::string{replacement};
+  }
+};
+
+constexpr auto kRetiredRules = std::to_array<RetiredRule>({
+    {"on-failing", "wait", "a route's max_age gives up on events that wait too long"},
+    {"probes", "proportional", "a route's breaker sets its pauses"},
+    {"check", "strict", "--down-warn and --down-crit of `waybill check` set its thresholds"},
+    {"retry_on", "4xx", "reject_on=4xx in an HTTP URL makes such events dead"},
+    {"pipeline", "yes", "pipeline=no in a Kafka URL turns it off"},
+    {"sources", "yes", "`waybill relay --sources=false` turns them off"},
+    {"indexes", "lean", "`waybill init --indexes full` creates the others"},
+});
+
+const RetiredRule* find_retired_rule(std::string_view name) {
+  for (const RetiredRule& rule : kRetiredRules)
+    if (detail::is_same_rule_name(name, rule.name)) return &rule;
+  return nullptr;
+}
 
 /// Parses where a rule came from. An unknown origin, written by a later release, counts as the strongest.
 Rule::Origin origin_named(std::string_view name) {
@@ -56,28 +90,22 @@ bool does_preset_set_rule(const RuleSpec& spec, const StoreTraits& store) {
 
 /// Returns nothing if the preset leaves the rule alone in such a store.
 std::string_view preset_value(const RuleSpec& spec, std::string_view preset, const StoreTraits& store) {
-  // Such a store can't raise an event's limit of five attempts, so it gets a policy that spreads those over days.
-  if (spec.name == "retry" && store.default_attempts.empty()) return kFiveAttemptRetryPolicy;
+  if (spec.name == "retry" && store.has_own_attempt_limit) return kFiveAttemptRetryPolicy;
   if (!does_preset_set_rule(spec, store)) return {};
   return preset == "device" ? spec.device : spec.production;
 }
 
-/// If the store has its preset's values from an earlier release, adds to the last finding what the present values would
-/// bring. Rules that somebody has set explicitly are left out.
-void add_benefits_of_newer_preset(const StoreRules& rules, const StoreTraits& store, std::vector<Finding>& findings) {
-  std::string gains;
-  std::string command = "waybill rules";
-  for (const auto& [name, gain] :
-       {std::pair{"retry", "a failed event is tried again within a second, and then at slowly growing intervals"},
-        std::pair{"probes", "bad events hold up no good ones, and a destination is probed more often at first"}}) {
-    const Rule* rule = rules.find(name);
-    const std::string value{preset_value(require_rule_spec(name), rules.value("preset"), store)};
-    if (rule != nullptr && (rule->origin != Rule::Origin::preset || rule->value == value)) continue;
-    gains.append(gains.empty() ? "" : "; ").append(gain);
-    command.append(" ").append(name).append("=").append(shell_word(value));
-  }
-  if (!gains.empty())
-    findings.back().detail += ", with the values of an earlier release. After `" + command + "`, " + gains;
+/// Returns what `doctor` says of the preset, and of a retry policy that it had in an earlier release.
+std::string preset_in_words(const StoreRules& rules, const StoreTraits& store) {
+  const std::string preset = rules.value("preset");
+  if (preset.empty())
+    return "none. `waybill rules preset=production` sets the rules of a new store" +
+           std::string(store.has_existing_table ? "" : ", which delete finished events after 7 days");
+  const Rule* retry = rules.find("retry");
+  const std::string today{preset_value(require_rule_spec("retry"), preset, store)};
+  if (retry == nullptr || retry->origin != Rule::Origin::preset || retry->value == today) return preset;
+  return preset + ", with the values of an earlier release. After `waybill rules retry=" + shell_word(today) +
+         "`, a failed event is tried again within a second, and then at slowly growing intervals";
 }
 
 /// Returns the store's traits, but counts biz_outbox_event as an existing table if the application has created it.
@@ -110,7 +138,7 @@ std::string StoreRules::to_note() const {
   for (const auto& [name, rule] : rules_)
     note[name] = json_object({{"value", rule.value},
                               {"origin", to_string(rule.origin)},
-                              {"since", rule.since},
+                              {"since", rule.since, rule.since != Timestamp{}},
                               {"by", rule.by, !rule.by.empty()}});
   return json_note_text(note);
 }
@@ -130,6 +158,15 @@ const Rule* StoreRules::find(std::string_view name) const try {
 std::string StoreRules::value(std::string_view name) const {
   const Rule* rule = find(name);
   return rule != nullptr ? rule->value : std::string{};
+}
+
+std::string StoreRules::value_or_default(std::string_view name, const StoreTraits& store) const {
+  if (const Rule* rule = find(name)) return rule->value;
+  const RuleSpec& spec = require_rule_spec(name);
+  // A dead event blocks where somebody has asked for order, and in memory, which has no old ones.
+  if (spec.name == "dead-head" && (value("order") == "aggregate" || store.is_in_memory)) return "block";
+  if (spec.name == "retry" && store.has_own_attempt_limit) return std::string{kFiveAttemptRetryPolicy};
+  return std::string{spec.name == "batch" && store.spares_flash ? spec.device : spec.by_default};
 }
 
 // Returns whether the rule overrides a process's own option. One that came from a URL never does.
@@ -178,6 +215,11 @@ void StoreRules::set_preset(const std::string& preset, const Rule& stamp, const 
 void StoreRules::change(const RuleValues& changes, const Rule& stamp, const StoreTraits& store) {
   RuleValues values;
   for (const auto& [name, text] : changes) {
+    if (const RetiredRule* retired = find_retired_rule(name)) {
+      if (!text.empty() && !retired->agrees_with(text)) throw ConfigError(retired->explanation());
+      rules_.erase(std::string{retired->name});
+      continue;
+    }
     // A rule of a later release can at least be removed.
     if (text.empty() && detail::find_rule_spec(name) == nullptr && rules_.erase(name) != 0) continue;
     const RuleSpec& spec = require_rule_spec(name);
@@ -252,21 +294,24 @@ std::vector<std::string> rule_changes(const StoreRules& before, const StoreRules
   return lines;
 }
 
+std::vector<Finding> detail::retired_rule_findings(const StoreRules& rules) {
+  std::vector<Finding> findings;
+  for (const auto& [name, rule] : rules.all())
+    if (const RetiredRule* retired = find_retired_rule(name); retired != nullptr && !retired->agrees_with(rule.value))
+      findings.push_back(
+          {Finding::Level::warning, "rules",
+           "the store has " + printable_line(name + "=" + rule.value) + ", but " + retired->explanation(),
+           "remove it with `waybill rules " + shell_word(name) + "=`"});
+  return findings;
+}
+
 std::vector<Finding> rule_findings(IEventRepository& store) {
   using Level = Finding::Level;
   const StoreRules rules = read_rules(store);
-  std::vector<Finding> findings;
-  if (const std::string preset = rules.value("preset"); !preset.empty())
-    findings.push_back({Level::ok, "preset", preset, {}});
-  else
-    findings.push_back({Level::ok,
-                        "preset",
-                        "none. With one, every process keeps each aggregate in order, retries for days and drains a "
-                        "backlog faster, and Waybill's own table stays small",
-                        {}});
-  if (rules.find("preset") != nullptr) add_benefits_of_newer_preset(rules, store.store_traits(), findings);
+  std::vector<Finding> findings = detail::retired_rule_findings(rules);
+  findings.insert(findings.begin(), {Level::ok, "preset", preset_in_words(rules, traits_for_rules(store)), {}});
   for (const auto& [name, rule] : rules.all())
-    if (rules.find(name) == nullptr)
+    if (rules.find(name) == nullptr && find_retired_rule(name) == nullptr)
       findings.push_back({Level::warning, "rules",
                           "this release can't read the rule " + printable_line(name + "=" + rule.value),
                           "upgrade waybill, or remove the rule with `waybill rules " + shell_word(name) + "=`"});

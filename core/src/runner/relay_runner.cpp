@@ -41,8 +41,14 @@ void Runner::open() {
   detail::ConnectionPool pool(
       std::max(kWorkersConnections, *std::max_element(options_.workers.begin(), options_.workers.end())));
   std::unique_ptr<IEventRepository> first = pool.open(open_repository_);
-  if (ClaimRequest& claim = options_.relay.claim; options_.lists_itself)
-    apply_order_rules(read_rules(*first), claim.ordering, claim.dead_head, {}, log_);
+  if (ClaimRequest& claim = options_.relay.claim; options_.lists_itself) {
+    // An option that has its default yields to a rule without a warning.
+    auto ordering = claim.ordering == Ordering::none ? std::optional(claim.ordering) : std::nullopt;
+    auto dead_head = claim.dead_head == DeadHead::skip ? std::optional(claim.dead_head) : std::nullopt;
+    apply_order_rules(read_rules(*first), ordering, dead_head, first->store_traits(), log_);
+    claim.ordering = ordering.value_or(claim.ordering);
+    claim.dead_head = dead_head.value_or(claim.dead_head);
+  }
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
     for (unsigned worker_index = 0; worker_index < options_.workers[route]; ++worker_index) {
       std::unique_ptr<IEventRepository> store = first ? std::exchange(first, nullptr) : pool.open(open_repository_);

@@ -19,13 +19,9 @@ struct SchemeTraits {
   bool requires_single_store{false};
   /// It limits the calls of all workers itself, and each of its slots takes many events.
   bool limits_own_concurrency{false};
-  /// With the rule `pipeline`, one worker reads the store while another waits for the receipts. A program or a handler
+  /// One worker reads the store while another waits for the receipts. A program or a handler
   /// may not expect two calls at once, so this is not the default.
   bool gains_from_second_worker{false};
-  /// The options that a store's rules add to its URL hold for subscriptions too, and not only for routes.
-  bool applies_rules_to_subscriptions{false};
-  /// The option of its URL with which rejected events are tried again, if it has one.
-  std::string_view retry_rejected_url_option{};
 };
 
 [[nodiscard]] inline SchemeTraits traits_of_scheme(std::string_view url) {
@@ -36,8 +32,6 @@ struct SchemeTraits {
       {.prefix = "zmq+", .is_shared_by_stores = true},
       {.prefix = "service:", .limits_own_concurrency = true},
       {.prefix = "kafka:", .gains_from_second_worker = true},
-      {.prefix = "redis", .applies_rules_to_subscriptions = true},
-      {.prefix = "http", .retry_rejected_url_option = "retry_on=4xx"},
   });
   for (const SchemeTraits& one : kKnown)
     if (url.starts_with(one.prefix)) return one;

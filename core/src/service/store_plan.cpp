@@ -11,6 +11,7 @@
 #include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
@@ -86,12 +87,6 @@ class LoggedTransport final : public ITransport {
   std::function<void(std::string_view)> debug_log_;
   std::unique_ptr<Sender> sender_;
 };
-
-std::string dead_event_advice(const std::string& url, const std::string& general) {
-  const std::string option{traits_of_scheme(url).retry_rejected_url_option};
-  if (option.empty() || url.find(option) != std::string::npos) return general;
-  return "with " + option + " in the URL refused events are tried again" + (general.empty() ? "" : "; " + general);
-}
 
 /// Validates the routes, puts them in the order in which they are tried, and sets their numbers of workers. A store
 /// that has subscriptions but no route gets the route to kHandoverUrl, which sends nothing and only finishes events.
@@ -197,12 +192,10 @@ RunnerOptions StorePlan::runner_options() const {
   relay.claim.owner = options.owner.empty() ? unique_owner() : options.owner;
   relay.claim.limit = options.batch;
   relay.smallest_batch = options.smallest_batch;
-  relay.waits_while_failing = options.waits_while_failing;
-  relay.probes_in_proportion = options.probes_in_proportion;
   relay.rejects_unreadable = rules.value("preset") == "device";
   relay.claim.lease = options.lease;
-  relay.claim.ordering = options.ordering;
-  relay.claim.dead_head = options.dead_head;
+  relay.claim.ordering = options.ordering.value_or(Ordering::aggregate);
+  relay.claim.dead_head = options.dead_head.value_or(DeadHead::skip);
   relay.recovery_interval = options.recovery;
   relay.delivery_budget = options.lease * 2 / 3;
   relay.cancel_dead = options.cancel_dead;
@@ -251,8 +244,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
     Route route;
     route.pattern = given.pattern;
     route.name = given.name();
-    const std::string url = connectors.url_by_rules ? connectors.url_by_rules(given.url, rules) : given.url;
-    const auto open = [&] { return connectors.open_route(url, context); };
+    const auto open = [&] { return connectors.open_route(given.url, context); };
     if (routes.size() == only) route.transport = decorate_transport(route.name, destinations[only]->connect(open));
     route.retry = given.policy.retry_or(options.retry);
     route.gate = gates[routes.size()];
@@ -260,7 +252,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
     if (connectors.timeout_of) route.timeout = connectors.timeout_of(given.url);
     route.cancel_dead = given.policy.cancel_dead;
     route.max_age = given.max_age;
-    route.advice = dead_event_advice(url, served.advice);
+    route.advice = served.advice;
     routes.push_back(std::move(route));
   }
   return routes;
@@ -268,27 +260,21 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
 
 PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventRepository& store)
     : rules_(read_rules(store)),
-      options_(rules_.all().empty() ? std::nullopt
-                                    : std::optional(options_with_rules_applied(rules_, given.options, given.log))),
-      plan_{options_ ? *options_ : given.options,
-            given.connectors,
-            given.served,
-            given.log,
-            given.worker_counts,
-            given.destinations,
-            given.gates,
-            given.log_listener,
-            rules_} {
+      options_(options_with_rules_applied(rules_, store.store_traits(), given.options, given.log)),
+      plan_{options_,           given.connectors, given.served,       given.log, given.worker_counts,
+            given.destinations, given.gates,      given.log_listener, rules_} {
+  for (const Finding& retired : detail::retired_rule_findings(rules_))
+    plan_.log(LogLevel::warning, retired.detail + " -> " + retired.advice);
   for (std::size_t at = 0; plan_.leaves_unhandled_types_to_others() && at < plan_.served.routes.size(); ++at)
     if (RouteOptions& route = plan_.served.routes[at]; route.event_types.empty() && plan_.connectors.event_types_of) {
       route.event_types = plan_.connectors.event_types_of(route.url);
       restrict_to_handled_types(*plan_.gates[at], route, plan_.log);
     }
-  // With the rule `pipeline`, a route such as Kafka's gets a second worker, which reads the store while the first waits
+  // A route such as Kafka's gets a second worker, which reads the store while the first waits
   // for receipts. That is not done if the number of workers was set, or if other stores share the destination.
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
-  if (names_workers || rules_.value("pipeline") != "yes") return;
+  if (names_workers) return;
   for (std::size_t at = 0; at < plan_.worker_counts.size(); ++at)
     if (const RouteOptions& route = plan_.served.routes[at];
         traits_of_scheme(route.url).gains_from_second_worker && !route.workers && !plan_.destinations[at]->is_shared())

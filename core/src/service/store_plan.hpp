@@ -34,7 +34,7 @@ struct StorePlan {
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string message_prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
   /// Whether an event that this program has no handler for is left to another instance, as in a rolling deployment.
-  [[nodiscard]] bool leaves_unhandled_types_to_others() const { return rules.value("preset") == "production"; }
+  [[nodiscard]] bool leaves_unhandled_types_to_others() const { return rules.value("preset") != "device"; }
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool has_shared_destination() const;
   [[nodiscard]] RunnerOptions runner_options() const;
@@ -66,7 +66,7 @@ class PlanWithStoreRules {
 
  private:
   StoreRules rules_;
-  std::optional<ServiceOptions> options_;  ///< A store without rules needs none of its own.
+  ServiceOptions options_;
   StorePlan plan_;
 };
 

@@ -61,7 +61,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       options_(plan_.runner_options()),
       relay_list_entry_(listed_relay(plan_, options_.relay.claim.owner, may_write_once_ && plan_.options.write_once)),
       write_once_(open_write_once()),
-      routes_(states_of(plan_.served.routes, plan_.options.ordering, plan_.options.dead_head)),
+      routes_(states_of(plan_.served.routes, options_.relay.claim.ordering, options_.relay.claim.dead_head)),
       sampler_(routes_, *plan_.served.telemetry),
       commands_(routes_, plan_.gates, plan_.log),
       outages_(plan_.watched_routes(), plan_.log),
@@ -172,7 +172,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
     const bool has_types = have_waiting_types_changed();
     return commands_.poll(own) || availability_changed || has_work || has_types;
   };
-  if (options.relay.waits_while_failing) options.relay.on_claim = [this] { outages_.expect_news(); };
+  options.relay.on_claim = [this] { outages_.expect_news(); };
   options.on_activity = [this] { status_thread_.wake(); };
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();

@@ -8,7 +8,6 @@
 #include <thread>
 
 #include "relay/running.hpp"
-#include "service/scheme_traits.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/health.hpp"
@@ -93,14 +92,13 @@ class SubscriptionThread final : public SubscriptionService {
     options.poll = plan_.options.poll;
     options.idle_poll = plan_.options.idle_poll;
     options.shutdown_deadline = plan_.options.shutdown_deadline;
-    const auto open = [&plan = plan_](Subscription one, Timestamp now) {
-      if (plan.connectors.url_by_rules && traits_of_scheme(one.to).applies_rules_to_subscriptions)
-        one.to = plan.connectors.url_by_rules(one.to, plan.rules);
+    const auto open = [&plan = plan_](const Subscription& one, Timestamp now) {
       return plan.decorate_transport("subscription:" + one.name,
                                      plan.connectors.open_subscription(one, now, plan.transport_context()));
     };
     options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open,
                              plan_.connectors.timeout_of};
+    options.subscriptions.is_dead_head_unset = !plan_.options.dead_head;
     options.subscriptions.relay.may_deliver = may_deliver_;
     return std::make_unique<SubscriptionRunner>(plan_.served.store.connect(), options, telemetry_, plan_.log);
   }

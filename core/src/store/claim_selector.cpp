@@ -2,7 +2,8 @@
 //
 // The store offers its events by rising id. Those that could go are copied, without their payloads, into a small table
 // of candidates, and the selection then works on that table as it does on the in-memory store's. An event that can't go
-// is not kept. Under order it only marks its aggregate as held, so that the later ones are not kept either.
+// is not kept. Under order it only marks its aggregate as held, so that the later ones are not kept either, unless it
+// is scheduled for later.
 //
 // The table must not grow with the backlog. So it takes the first kExactCandidates as they come, which gives the
 // in-memory store's answer for any backlog up to that size. Beyond them it takes only as many as one claim could use:
@@ -51,6 +52,9 @@ class ClaimCandidates {
       (event.publish_status == Status::failed ? retries_ : scheduled_).emplace(*event.next_retry_time, event.id);
   }
 
+  /// Call it for an event in progress. `aggregate` is as for add().
+  void add_leased(const Event& event, const Ids* aggregate) { last_leased_[aggregate] = event.id; }
+
   [[nodiscard]] std::size_t size() const { return rows_.size(); }
   [[nodiscard]] const Event& at(std::int64_t id) const { return rows_.at(id); }
   [[nodiscard]] const Event* find(std::int64_t id) const { return rows_.contains(id) ? &at(id) : nullptr; }
@@ -62,6 +66,7 @@ class ClaimCandidates {
   [[nodiscard]] const Ids& fresh_heads() const { return fresh_; }
   [[nodiscard]] const Ids& fresh_behind_dead() const { return fresh_; }
   [[nodiscard]] const Ids& unsettled_beside(std::int64_t id) const { return *rows_.at(id).aggregate; }
+  [[nodiscard]] const auto& last_leased_by_aggregate() const { return last_leased_; }
 
  private:
   struct Row : Event {
@@ -73,6 +78,7 @@ class ClaimCandidates {
   Ids fresh_;
   TimedIds retries_;
   TimedIds scheduled_;
+  std::unordered_map<const Ids*, std::int64_t> last_leased_;
 };
 
 /// Counts the candidates of one kind that a claim could take together.
@@ -106,7 +112,9 @@ class ClaimSelector::Impl {
       keep(event, nullptr);
       return;
     }
+    if (!holds_aggregate(event, now)) return;
     Aggregate& aggregate = aggregates_[event.aggregate_type + '\0' + event.aggregate_id];  // Neither may hold a NUL.
+    if (event.publish_status == Status::in_progress) candidates_.add_leased(event, &aggregate.candidates);
     aggregate.is_held = aggregate.is_held || !keep(event, &aggregate.candidates);
   }
 

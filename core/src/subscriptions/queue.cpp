@@ -12,9 +12,11 @@
 namespace waybill::subscribed {
 namespace {
 
-constexpr std::string_view kUnordered = "none";  // These three are stored as SubscriptionProgress::ordering_mode.
-constexpr std::string_view kOrderedBlockOnDead = "block";
-constexpr std::string_view kOrderedSkipDead = "skip";
+// These three are stored as SubscriptionProgress::ordering_mode. Any other text makes the next claim sort the held
+// deliveries anew, such as the `block` and `skip` of the stores in which scheduled events held their aggregates.
+constexpr std::string_view kUnordered = "none";
+constexpr std::string_view kOrderedBlockOnDead = "blocking";
+constexpr std::string_view kOrderedSkipDead = "skipping";
 
 /// Returns what the state machine of all events (lifecycle.hpp) makes of a claimed delivery. The caller has checked the
 /// lease. A settlement has no next time once the attempts are used up, so their limit is not needed here.
@@ -143,11 +145,17 @@ void DeliveryQueue::reschedule(const std::vector<const Event*>& events) {
   for (const Event* event : events) by_id.emplace(ids.emplace_back(event->id), event);
   std::vector<HeldDelivery> rows = tables_.held_among(subscription_id_, ids);
   std::erase_if(rows, [&](const HeldDelivery& row) { return !is_rescheduled(row, *by_id.at(row.event), txn_.now); });
+  std::set<Id> aggregates;
   for (HeldDelivery& row : rows) {
-    row.due = row.queued = scheduled_for(*by_id.at(row.event), txn_.now).value_or(txn_.now);
+    const Event& event = *by_id.at(row.event);
+    row.due = row.queued = scheduled_for(event, txn_.now).value_or(txn_.now);
     row.changed = txn_.now;
+    if (row.aggregate < 0 || holds_aggregate(event, txn_.now)) continue;
+    aggregates.insert(row.aggregate);
+    row.aggregate = ~row.aggregate;
   }
   hold(rows, {});
+  unblock_next_held_deliveries(aggregates);
 }
 
 void DeliveryQueue::drop_as_lost(const Ids& events) {
@@ -177,7 +185,8 @@ void DeliveryQueue::remove(const Ids& queued, const std::vector<HeldDelivery>& h
   tables_.dequeue(subscription_id_, queued);
   tables_.erase_held(subscription_id_, event_ids_of_rows(held));
   std::set<Id> aggregates;
-  for (const HeldDelivery& row : held) aggregates.insert(row.aggregate);
+  for (const HeldDelivery& row : held)
+    if (row.aggregate >= 0) aggregates.insert(row.aggregate);
   unblock_next_held_deliveries(aggregates);
 }
 

@@ -10,6 +10,9 @@
 // So the usual delivery costs two small writes, and deliveries that can't go leave the queue instead of being read by
 // every claim. With ordering, only the first held delivery of an aggregate has a due time or is dead. Its followers,
 // the later deliveries of that aggregate, have no due time until unblock_next_held_deliveries() gives them one.
+//
+// A delivery whose event is scheduled for later is held apart from its aggregate, by an inverted hash, so that it
+// blocks nothing and no claim has to pass it. The claim that finds it due puts it back.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -102,8 +105,8 @@ class DeliveryQueue {
   [[nodiscard]] CandidateSet choose_candidates(const ClaimRequest& request, const ClaimRound& turn,
                                                InFlightDeliveries& under_way, Tables::Front front);
   /// The second half: reads the candidates' events and takes at most `most` of them. A candidate that follows a
-  /// delivery in flight is left as it is. One that must wait for anything else becomes held: without a due time if it
-  /// is behind another of its aggregate, due at its time if its event is scheduled, and due now if the gate (the flow
+  /// delivery in flight is left as it is. One that must wait for anything else becomes held: due at its time if its
+  /// event is scheduled, without a due time if it is behind another of its aggregate, and due now if the gate (the flow
   /// control) has refused it.
   [[nodiscard]] ClaimedDeliveries claim(CandidateSet choice, const ClaimRequest& request,
                                         const Subscription& subscription, EventCache& cache, std::size_t most,
@@ -145,6 +148,7 @@ class DeliveryQueue {
   [[nodiscard]] std::int32_t policy_attempt_limit();
   Ids remove_undelivered(const Ids& queued, const std::vector<HeldDelivery>& held);
   void apply_ordering_change(const ClaimRequest& request, Tables::Front& front);
+  void rejoin_aggregates(std::vector<HeldDelivery>& due);
   void hold_followers(std::vector<HeldDelivery> rows);
   [[nodiscard]] std::vector<HeldDelivery> due_with_followers(const ClaimRequest& request,
                                                              const std::vector<HeldDelivery>& due, std::size_t most);

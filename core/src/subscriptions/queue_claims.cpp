@@ -81,6 +81,17 @@ void EventCache::load(const Ids& ids, std::size_t most_bytes) {
   }
 }
 
+// Gives the scheduled deliveries among those that are due their places in their aggregates.
+void DeliveryQueue::rejoin_aggregates(std::vector<HeldDelivery>& due) {
+  std::vector<HeldDelivery> joining;
+  for (HeldDelivery& row : due) {
+    if (row.aggregate >= 0) continue;
+    row.aggregate = ~row.aggregate;
+    joining.push_back(row);
+  }
+  hold(joining, {});
+}
+
 // Makes queued followers held. The first of each aggregate is due, and claims skip it until its predecessor has ended.
 void DeliveryQueue::hold_followers(std::vector<HeldDelivery> rows) {
   std::unordered_set<Id> aggregates;
@@ -207,6 +218,7 @@ DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest&
     const auto is_unseen = [&](const HeldDelivery& row) { return tables_.is_before(*front.last_read_id, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
     claim.may_have_more = claim.may_have_more || !due.empty() || (!is_hidden && claim.refused_by_gate == 0);
+    if (ordered) rejoin_aggregates(due);
     if (ordered) due = due_with_followers(request, due, most);
     if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
@@ -269,11 +281,19 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
   std::vector<HeldDelivery> waiting;
   Ids leaving;
   std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
+  std::set<Id> freed;              // In these, a held delivery has turned out to be scheduled.
   EndpointQuota quota(request.routes);
   std::size_t refused = 0;
   claim.events.reserve(events.size());
   for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
     Candidate& one = candidates[at];
+    if (!holds_aggregate(*events[at], txn_.now)) {
+      one.is_held ? void(freed.insert(one.row.aggregate)) : leaving.push_back(one.row.event);
+      one.row.aggregate = ~one.row.aggregate;
+      one.row.due = one.row.queued = events[at]->next_retry_time.value_or(txn_.now);  // It ages from its time.
+      waiting.push_back(std::move(one.row));
+      continue;
+    }
     if (under_way.must_wait(one.row)) continue;
     const auto blocker = one.is_held ? first_held.end() : first_held.find(one.row.aggregate);
     const bool behind = stopped.contains(one.row.aggregate) ||
@@ -293,6 +313,7 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
     waiting.push_back(std::move(one.row));
   }
   hold(waiting, leaving);
+  unblock_next_held_deliveries(freed);
   claim.has_deferred_deliveries = claim.has_deferred_deliveries || !waiting.empty();
   // If the gate has let nothing through and no row has changed, the next claim would end the same way.
   const bool waits_for_gate = refused > 0 && claim.events.empty() && !has_written_;

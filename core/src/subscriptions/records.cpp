@@ -396,7 +396,7 @@ std::int32_t attempt_limit(const Subscription& subscription, const Event& event,
   constexpr std::int32_t kWebhookAttempts = 12;
   if (subscription.attempts) return *subscription.attempts;
   if (subscription.is_webhook()) return of_policy != 0 ? of_policy : kWebhookAttempts;
-  const bool is_default = event.max_retry_count == DeliveryState{}.max_retry_count;
+  const bool is_default = event.max_retry_count == kDefaultAttempts;
   return is_default && of_policy != 0 ? of_policy : event.max_retry_count;
 }
 

@@ -106,7 +106,6 @@ bool Worker::apply_definition(const SubscriptionDefinition& definition, Timestam
     gate_ = policy_of(next).make_gate();
     dispatcher_.reset();
     subscription_ = std::move(next);
-    gate_->set_probing(probing_rules_for(context_.options.relay, retry_policy()));
   } else if (is_reopened) {
     gate_->try_now(now);
   }
@@ -148,7 +147,7 @@ const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
 }
 
 // A webhook gets its own default policy unless the relay's policy sets the number of attempts. Delays that were chosen
-// for five attempts would not keep retrying for days.
+// for a few attempts would not keep retrying for days.
 RetryPolicy Worker::retry_policy() const {
   const Subscription& one = subscription_;
   if (!one.retry.empty()) return RetryPolicy::parse(one.retry);
@@ -160,6 +159,7 @@ void Worker::make_dispatcher(Timestamp now) {
   const Subscription& one = subscription_;
   RelayOptions options = context_.options.relay;
   options.claim.ordering = one.order.value_or(options.claim.ordering);
+  if (one.order && context_.options.is_dead_head_unset) options.claim.dead_head = DeadHead::block;
   options.claim.dead_head = one.dead_head.value_or(options.claim.dead_head);
   if (options.claim.max_bytes == 0) options.claim.max_bytes = kWorkerClaimBytes;
   std::vector<Route> routes(1);

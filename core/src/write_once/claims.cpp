@@ -211,9 +211,15 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
 
 ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   if (request.partitions.bits == 0) return {};
-  const ClaimRestriction restriction{.scope = Scope::timed};
+  ClaimRestriction restriction{.scope = Scope::timed};
   request.restriction = &restriction;
   auto locked = lock();
+  // The store asks without the lock, so it gets a copy.
+  std::vector<std::uint64_t> aggregates;
+  for (const auto& [id, flight] : active_work_.in_flight_events) aggregates.push_back(flight.keys.aggregate_key);
+  restriction.is_in_flight = [&aggregates](std::string_view type, std::string_view id) {
+    return std::find(aggregates.begin(), aggregates.end(), aggregate_hash(type, id)) != aggregates.end();
+  };
   // These batches alternate with full batches of new events, so they get twice `retry_percent` of the limit. That gives
   // retries and delayed events about the share that they have in usual claims.
   if (shared_->has_backlog)

@@ -270,6 +270,8 @@ ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& 
   choice.has_refreshed_list = !listed_at_ || (wants_list && may_refresh_list(active_work, now));
   try {
     if (choice.has_refreshed_list) refresh_list(table, request, active_work, now);
+    for (; !scheduled_.empty() && scheduled_.back().due <= now; scheduled_.pop_back())
+      add_blocker(scheduled_.back().aggregate, scheduled_.back().id);
     QueuePass queue_pass(*this, request, active_work, now);
     if (!is_list_incomplete_) queue_pass.run(table, choice);
     chosen_event_count_ += choice.events.size();
@@ -389,7 +391,13 @@ void NewEventQueue::refresh_list(IWriteOnceTable& table, const ClaimRequest& req
     entries_.push_back(old != before.end() && old->id == id ? std::move(*old) : Entry{id});
   }
   blocker_id_by_aggregate_.clear();
-  for (const Blocker& one : found.blockers) add_blocker(aggregate_hash(one.aggregate_type, one.aggregate_id), one.id);
+  scheduled_.clear();
+  for (const Blocker& one : found.blockers)
+    if (const std::uint64_t aggregate = aggregate_hash(one.aggregate_type, one.aggregate_id); one.scheduled_for)
+      scheduled_.push_back({*one.scheduled_for, aggregate, one.id});
+    else
+      add_blocker(aggregate, one.id);
+  std::sort(scheduled_.begin(), scheduled_.end(), [](const auto& a, const auto& b) { return a.due > b.due; });
   first_due_ = found.first_due;
   listed_at_ = now;
   is_stale_ = false;

@@ -139,6 +139,11 @@ class NewEventQueue {
     /// because its row is read when its turn comes.
     bool waits_for_brief_delivery{false};
   };
+  struct ScheduledEvent {
+    Timestamp due;
+    std::uint64_t aggregate;
+    std::int64_t id;
+  };
   class QueuePass;
 
   [[nodiscard]] bool may_refresh_list(const UnrecordedWork& active_work, Timestamp now) const;
@@ -157,6 +162,7 @@ class NewEventQueue {
   std::deque<Entry> entries_;
   /// For each aggregate, the lowest id that its later events must wait for.
   std::unordered_map<std::uint64_t, std::int64_t> blocker_id_by_aggregate_;
+  std::vector<ScheduledEvent> scheduled_;  ///< They become blockers when they are due. The last one is the first.
   std::optional<Timestamp> first_due_;
   std::optional<Timestamp> listed_at_;  ///< The time is empty when there is no list.
   /// When the rows of skipped events were last read. A time in the future says that usual claims deal with them until

@@ -27,14 +27,15 @@ WHERE publish_status = 0 AND next_retry_time IS NULL AND retry_count {tries} AND
 ORDER BY id LIMIT ?
 
 -- name: unsettled
--- ? type, ids…, ? not beyond this id, ? whether dead events block, ? limit: what stands in front, in no order.
-SELECT aggregate_id, id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+-- ? type, ids…, ? not beyond this id, ? whether dead events block, ? limit: what stands in front, in no order,
+-- and whether it holds.
+SELECT aggregate_id, id, {holds} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
 WHERE aggregate_type = ? AND aggregate_id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND id <= ?
   AND (? = 1 OR NOT {dead})
 LIMIT ?
 
 -- name: first_unsettled
--- The first of them in one aggregate. The index has each status in an order of its own, so each has a part: ? type,
+-- The first that hold one aggregate. The index has each status in an order of its own, so each has a part: ? type,
 -- ? ? id, ? not beyond this id, ? whether dead events block (in the first part only), ? limit. The id is also compared
 -- as bytes, because a user's column may ignore case, and another aggregate's events must not use up the limit.
 (SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
@@ -47,24 +48,41 @@ UNION ALL
 UNION ALL
 (SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
  WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
-   AND publish_status = 0 AND deleted = 0 AND id <= ? ORDER BY id LIMIT ?)
+   AND publish_status = 0 AND deleted = 0 AND id <= ? AND {holds} ORDER BY id LIMIT ?)
 
 -- name: unsettled_rows
 -- ids…, ? whether dead events block: those that still stand in front. By the primary key: the other indexes hold what
 -- was settled.
 SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
-WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND (? = 1 OR NOT {dead})
+WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND (? = 1 OR NOT {dead}) AND {holds}
+
+-- name: holding_by_state
+-- See holding_events.hpp. ? limit of new events; ? whether dead events block; ? whether the index has retry_count;
+-- ? limit of the others. The last column is 0 for a new event, 1 for another that holds, and 2 for one that does not.
+(SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+ WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} AND deleted = 0 ORDER BY id LIMIT ?)
+UNION ALL
+(SELECT id, aggregate_type, aggregate_id, IF((? = 1 OR NOT {dead}) AND {holds}, 1, 2)
+ FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+ WHERE (publish_status IN (1, 3) OR (publish_status = 0 AND next_retry_time <= {horizon})
+        OR (? = 1 AND publish_status = 0 AND next_retry_time IS NULL AND retry_count <> 0)) AND deleted = 0
+ LIMIT ?)
+
+-- name: leased_after
+SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+WHERE publish_status = 1 AND deleted = 0 AND id > ?
 
 -- name: aggregates_of
 -- ids…
 SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id IN ({list})
 
 -- name: aggregate_run
--- ? ? aggregate, ? not beyond this id, ? limit. Those of its first pending events that are due, in order.
+-- ? ? aggregate, ? ? from and up to these ids, ? limit. Of its first pending events that hold, the due ones, in order.
 -- The aggregate must be a constant: if a join brings it, the server sorts all of its events.
 SELECT {lean} FROM (
     SELECT {lean}, next_retry_time AS due FROM biz_outbox_event FORCE INDEX (idx_aggregate)
-    WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status = 0 AND deleted = 0 AND id <= ?
+    WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status = 0 AND deleted = 0 AND id >= ? AND id <= ?
+      AND {holds}
     ORDER BY id LIMIT ?) AS front
 WHERE due IS NULL OR due <= UTC_TIMESTAMP(6) ORDER BY id
 

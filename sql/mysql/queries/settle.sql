@@ -18,9 +18,10 @@ SET publish_status = {to:fail}, next_retry_time = CASE WHEN retry_count + 1 < ma
 WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:fail}
 
 -- name: settle_fail_charged
--- ? attempts to add, ? the lowest limit, and then as settle_fail.
+-- ? attempts to add, ? the new limit or 0, and then as settle_fail.
 UPDATE biz_outbox_event FORCE INDEX (PRIMARY)
-SET publish_status = {to:fail}, retry_count = retry_count + ?, max_retry_count = GREATEST(max_retry_count, ?),
+SET publish_status = {to:fail}, retry_count = retry_count + ?,
+    max_retry_count = COALESCE(NULLIF(?, 0), max_retry_count),
     next_retry_time = ?, fail_reason = ?, update_time = UTC_TIMESTAMP(6), locked_by = NULL, lock_until = NULL
 WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:fail}
 

@@ -5,16 +5,24 @@
 -- One statement, so one snapshot, with rows of four kinds: the id of a new event; a blocker with its aggregate; the
 -- id 0 if some new event is not where the index has the others; and the first due times. Without the casts, the ids
 -- would come as DECIMAL, and those from 2^63 could not be read.
--- ? ? the ids to skip; {ours}; ? limit; ? ? whether dead events block; ? limit; ? whether the index has retry_count.
+-- ? ? the ids to skip; {ours}; ? limit; ? ? whether dead events block; ? limit; ? limit of the pending events beyond the
+-- horizon (see kHoldHorizon) that are looked at; ? whether the index has retry_count.
 (SELECT id, NULL, NULL, CAST(NULL AS DATETIME(6)) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} AND (id < ? OR id > ?) {ours}
  ORDER BY id LIMIT ?)
 UNION ALL
-(SELECT id, aggregate_type, aggregate_id, NULL FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
- WHERE (publish_status = 1 OR (publish_status = 0 AND next_retry_time IS NOT NULL)
+(SELECT id, aggregate_type, aggregate_id, CASE WHEN {scheduled} THEN next_retry_time END
+ FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+ WHERE (publish_status = 1 OR (publish_status = 0 AND next_retry_time <= {horizon})
         OR (publish_status = 3 AND (next_retry_time IS NOT NULL OR ? = 1)))
    AND deleted = 0 AND (? = 1 OR NOT {dead})
  LIMIT ?)
+UNION ALL
+(SELECT id, aggregate_type, aggregate_id, NULL FROM (
+     SELECT id, aggregate_type, aggregate_id, {scheduled} AS is_scheduled
+     FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+     WHERE publish_status = 0 AND next_retry_time > {horizon} AND deleted = 0 ORDER BY next_retry_time LIMIT ?) AS far
+ WHERE NOT is_scheduled)
 UNION ALL
 (SELECT CAST(0 AS UNSIGNED), NULL, NULL, NULL FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE ? = 1 AND publish_status = 0 AND next_retry_time IS NULL AND retry_count <> 0 AND deleted = 0 LIMIT 1)

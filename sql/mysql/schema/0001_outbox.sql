@@ -15,7 +15,7 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     event_headers {json} DEFAULT NULL,
     publish_status TINYINT NOT NULL DEFAULT 0,
     retry_count INT NOT NULL DEFAULT 0,
-    max_retry_count INT NOT NULL DEFAULT 5,
+    max_retry_count INT NOT NULL DEFAULT 40,
     next_retry_time DATETIME(6) DEFAULT NULL,
     locked_by VARCHAR(128) COLLATE {exact} DEFAULT NULL,
     lock_until DATETIME(6) DEFAULT NULL,

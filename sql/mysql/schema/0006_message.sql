@@ -10,7 +10,7 @@ CREATE TABLE IF NOT EXISTS biz_message_event (
     event_payload {json} NOT NULL,
     event_status TINYINT NOT NULL DEFAULT 0,
     retry_count INT NOT NULL DEFAULT 0,
-    max_retry_count INT NOT NULL DEFAULT 3,
+    max_retry_count INT NOT NULL DEFAULT 40,
     next_retry_time DATETIME(6) DEFAULT NULL,
     last_handle_time DATETIME(6) DEFAULT NULL,
     success_time DATETIME(6) DEFAULT NULL,

@@ -18,7 +18,7 @@ WHERE {is_waiting} AND publish_status + 0 = 3 AND next_retry_time <= $now AND re
 ORDER BY {order} LIMIT ?
 
 -- name: unsettled
-SELECT aggregate_id, id FROM biz_outbox_event
+SELECT aggregate_id, id, {holds} FROM biz_outbox_event
 WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id IN ({list}) AND id + 0 <= ? AND (? = 1 OR NOT {dead})
 LIMIT ?
 
@@ -26,12 +26,26 @@ LIMIT ?
 -- The index has all statuses in one order, so one part does.
 SELECT id FROM biz_outbox_event
 WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ? AND aggregate_id COLLATE "C" = ? AND id + 0 <= ?
-  AND (? = 1 OR NOT {dead})
+  AND (? = 1 OR NOT {dead}) AND {holds}
 ORDER BY id + 0 LIMIT ?
 
 -- name: unsettled_rows
 SELECT id FROM biz_outbox_event
-WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted + 0 = 0 AND (? = 1 OR NOT {dead})
+WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted + 0 = 0 AND (? = 1 OR NOT {dead}) AND {holds}
+
+-- name: holding_by_state
+(SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event WHERE {is_new} ORDER BY id + 0 LIMIT $1)
+UNION ALL
+(SELECT id, aggregate_type, aggregate_id, CASE WHEN ($2 = 1 OR NOT {dead}) AND {holds} THEN 1 ELSE 2 END FROM (
+    SELECT * FROM biz_outbox_event WHERE {is_leased}
+    UNION ALL
+    SELECT * FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0 AND next_retry_time <= {horizon}
+    UNION ALL
+    SELECT * FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3 AND $3 >= 0
+ ) AS others LIMIT $4)
+
+-- name: leased_after
+SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event WHERE {is_leased} AND id + 0 > ?
 
 -- name: aggregates_of
 SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event WHERE id IN ({list})
@@ -39,8 +53,8 @@ SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event WHERE id IN ({list
 -- name: aggregate_run
 SELECT {lean} FROM (
     SELECT {lean}, next_retry_time AS due FROM biz_outbox_event
-    WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ? AND id + 0 BETWEEN $open_floor AND ?
-      AND publish_status = 0
+    WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ?
+      AND id + 0 BETWEEN GREATEST(?, $open_floor) AND ? AND publish_status = 0 AND {holds}
     ORDER BY id + 0 LIMIT ?) AS front
 WHERE COALESCE(due <= $now, true) ORDER BY id
 

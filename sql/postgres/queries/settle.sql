@@ -14,7 +14,8 @@ WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:fail}
 
 -- name: settle_fail_charged
 UPDATE biz_outbox_event
-SET publish_status = {to:fail}, retry_count = retry_count + ?, max_retry_count = GREATEST(max_retry_count, ?),
+SET publish_status = {to:fail}, retry_count = retry_count + ?,
+    max_retry_count = COALESCE(NULLIF(?, 0), max_retry_count),
     next_retry_time = ?, fail_reason = ?, {lease_ended}
 WHERE id IN ({list}) AND version = ? AND locked_by = ? AND {from:fail}
 

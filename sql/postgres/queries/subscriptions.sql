@@ -171,7 +171,8 @@ DELETE FROM waybill_subscription_held WHERE ctid = ANY (ARRAY(
     FROM (SELECT ? AS one) AS given, unnest(ARRAY[{list}]) AS wanted))
 
 -- name: held_free
-UPDATE waybill_subscription_held SET due = ? WHERE subscription + 0 = ? AND due = ? AND dead = 0
+UPDATE waybill_subscription_held SET due = ?
+WHERE subscription + 0 = ? AND due > ? AND (due = ? OR (due = queued AND aggregate >= 0)) AND dead = 0
 
 -- name: unowed
 ({event_deleted} <> 0 OR (SELECT true FROM waybill_subscription_mark AS mark

@@ -2,7 +2,7 @@
 
 -- name: new_events
 -- Two ranges, so that the ids to skip are not read. The second part stands behind a UNION ALL, and is read only if the
--- first leaves room. $1, $2 the ids to skip; {ours}; limit; whether dead events block, twice; limit.
+-- first leaves room. $1, $2 the ids to skip; {ours}; limit; whether dead events block, twice; two limits.
 (SELECT id, NULL, NULL, NULL::timestamptz FROM (
     (SELECT id, aggregate_id FROM biz_outbox_event WHERE {is_new} AND id + 0 >= $new_floor AND id + 0 < ?
      ORDER BY id + 0)
@@ -11,13 +11,22 @@
      ORDER BY id + 0)) AS fresh
  WHERE true {ours} LIMIT ?)
 UNION ALL
-(SELECT id, aggregate_type, aggregate_id, NULL FROM (
+(SELECT id, aggregate_type, aggregate_id, CASE WHEN {scheduled} THEN next_retry_time END FROM (
     SELECT * FROM biz_outbox_event WHERE {is_leased} AND id + 0 >= $open_floor
     UNION ALL
-    SELECT * FROM biz_outbox_event WHERE {is_waiting} AND next_retry_time IS NOT NULL AND (? = 1 OR NOT {dead})
+    SELECT * FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0 AND next_retry_time <= {horizon}
+    UNION ALL
+    SELECT * FROM biz_outbox_event
+    WHERE {is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NOT NULL AND (? = 1 OR NOT {dead})
     UNION ALL
     SELECT * FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3 AND next_retry_time IS NULL AND ? = 1
  ) AS blockers LIMIT ?)
+UNION ALL
+(SELECT id, aggregate_type, aggregate_id, NULL FROM (
+     SELECT id, aggregate_type, aggregate_id, {scheduled} AS is_scheduled FROM biz_outbox_event
+     WHERE {is_waiting} AND publish_status + 0 = 0 AND next_retry_time > {horizon}
+     ORDER BY next_retry_time LIMIT ?) AS far
+ WHERE NOT is_scheduled)
 UNION ALL
 SELECT NULL, NULL, NULL, due FROM (SELECT LEAST(({first_scheduled}), ({first_retry})) AS due OFFSET 0) AS waiting
 WHERE due IS NOT NULL

@@ -16,7 +16,7 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     event_headers json,
     publish_status smallint NOT NULL DEFAULT 0,
     retry_count integer NOT NULL DEFAULT 0,
-    max_retry_count integer NOT NULL DEFAULT 5,
+    max_retry_count integer NOT NULL DEFAULT 40,
     next_retry_time timestamptz,
     locked_by varchar(128) COLLATE "C",
     lock_until timestamptz,

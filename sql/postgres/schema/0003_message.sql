@@ -9,7 +9,7 @@ CREATE TABLE IF NOT EXISTS biz_message_event (
     event_payload json NOT NULL,
     event_status smallint NOT NULL DEFAULT 0,
     retry_count integer NOT NULL DEFAULT 0,
-    max_retry_count integer NOT NULL DEFAULT 3,
+    max_retry_count integer NOT NULL DEFAULT 40,
     next_retry_time timestamptz,
     last_handle_time timestamptz,
     success_time timestamptz,

@@ -48,7 +48,7 @@ DO $create$
     event_no text, aggregate_type text, aggregate_id text, event_type text, event_payload json,
     event_source text DEFAULT 'waybill', publish_channel text DEFAULT 'MQ', topic text DEFAULT NULL,
     routing_key text DEFAULT NULL, event_headers json DEFAULT NULL, event_version integer DEFAULT 1,
-    next_retry_time timestamptz DEFAULT NULL, max_retry_count integer DEFAULT 5, trace_id text DEFAULT NULL,
+    next_retry_time timestamptz DEFAULT NULL, max_retry_count integer DEFAULT 40, trace_id text DEFAULT NULL,
     remark text DEFAULT NULL)
     RETURNS text LANGUAGE plpgsql SET enable_seqscan = off @definer AS $$
     #variable_conflict use_variable

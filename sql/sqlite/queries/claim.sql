@@ -20,28 +20,41 @@ WHERE publish_status = 3 AND deleted = 0 AND next_retry_time <= ?1 AND (next_ret
 ORDER BY next_retry_time, id
 
 -- name: aggregate_run
--- ?1: id of an event; ?2: not beyond this id; ?3 now. The pending events of its aggregate, in order, and whether
--- each is due. As a condition, that would walk past all that are not.
-SELECT {what}, next_retry_time IS NULL OR next_retry_time <= ?3 FROM biz_outbox_event INDEXED BY idx_outbox_order
-WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?1)
-  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?1)
+-- ?1 now; ?2: id of an event; ?3, ?4: from and up to these ids. The pending events that hold its aggregate, in order,
+-- and whether each is due. As a condition, that would walk past all that are not.
+SELECT {what}, next_retry_time IS NULL OR next_retry_time <= ?1 FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?2)
+  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?2)
   AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND publish_status = 0 AND id <= ?2
+  AND publish_status = 0 AND id >= ?3 AND id <= ?4 AND {holds}
 ORDER BY id
 
 -- name: earlier_unsettled
--- Is there an unsettled event of this aggregate with ?3 < id < ?4 ?
-SELECT 1 FROM biz_outbox_event INDEXED BY idx_outbox_order
-WHERE aggregate_type = ?1 AND aggregate_id = ?2 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND id > ?3 AND id < ?4
-LIMIT 1
+-- ?1 now; ?6 whether dead events block. For each unsettled event of this aggregate with ?4 < id < ?5, whether it holds.
+SELECT {holds} FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type = ?2 AND aggregate_id = ?3 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND id > ?4 AND id < ?5 AND (?6 OR NOT {dead})
 
--- name: earlier_undead
--- The same, where dead events are passed.
-SELECT 1 FROM biz_outbox_event INDEXED BY idx_outbox_order
-WHERE aggregate_type = ?1 AND aggregate_id = ?2 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND id > ?3 AND id < ?4 AND NOT {dead}
-LIMIT 1
+-- name: holding_by_state
+-- See holding_events.hpp. ?1 now; ?2 limit of new events; ?3 whether dead events block; ?4 limit of the others. The
+-- last column is 0 for a new event, 1 for another that holds, and 2 for one that does not.
+SELECT * FROM (SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event INDEXED BY idx_outbox_new
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL ORDER BY id LIMIT ?2)
+UNION ALL
+SELECT * FROM (
+    SELECT id, aggregate_type, aggregate_id, 2 - {holds} FROM biz_outbox_event INDEXED BY idx_outbox_new
+    WHERE publish_status = 0 AND deleted = 0 AND next_retry_time <= {horizon}
+    UNION ALL
+    SELECT id, aggregate_type, aggregate_id, 1 FROM biz_outbox_event INDEXED BY idx_outbox_lease
+    WHERE publish_status = 1 AND deleted = 0
+    UNION ALL
+    SELECT id, aggregate_type, aggregate_id, 2 - (?3 OR NOT {dead}) FROM biz_outbox_event INDEXED BY idx_outbox_failed
+    WHERE publish_status = 3 AND deleted = 0
+    LIMIT ?4)
+
+-- name: leased_after
+SELECT id, aggregate_type, aggregate_id FROM biz_outbox_event INDEXED BY idx_outbox_lease
+WHERE publish_status = 1 AND deleted = 0 AND id > ?1
 
 -- name: claim_rows
 -- ?1 owner, ?2 lock_until, ?3 now, ?4 ids as JSON.
@@ -79,17 +92,16 @@ CREATE INDEX IF NOT EXISTS idx_outbox_held ON biz_outbox_event (aggregate_type, 
 DROP INDEX IF EXISTS idx_outbox_held
 
 -- name: earlier_held
--- As earlier_unsettled, without new events. ?5 whether dead events block.
-SELECT 1 FROM biz_outbox_event INDEXED BY idx_outbox_held
-WHERE aggregate_type = ?1 AND aggregate_id = ?2 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND id > ?3 AND id < ?4 AND (?5 OR NOT {dead})
-LIMIT 1
+-- As earlier_unsettled, without new events.
+SELECT {holds} FROM biz_outbox_event INDEXED BY idx_outbox_held
+WHERE aggregate_type = ?2 AND aggregate_id = ?3 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND id > ?4 AND id < ?5 AND (?6 OR NOT {dead})
 
 -- name: held_run
 -- As aggregate_run, without new events.
-SELECT {what}, next_retry_time <= ?3 FROM biz_outbox_event INDEXED BY idx_outbox_held
-WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?1)
-  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?1)
+SELECT {what}, next_retry_time <= ?1 FROM biz_outbox_event INDEXED BY idx_outbox_held
+WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?2)
+  AND aggregate_id = (SELECT aggregate_id FROM biz_outbox_event WHERE id = ?2)
   AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
-  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND publish_status = 0 AND id <= ?2
+  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND publish_status = 0 AND id >= ?3 AND id <= ?4 AND {holds}
 ORDER BY id

@@ -15,9 +15,10 @@ SET publish_status = {to:fail}, retry_count = retry_count + 1, fail_reason = ?6,
 WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND {from:fail}
 
 -- name: settle_fail_charged
--- As settle_fail, with ?7 attempts to add, and ?8 the lowest limit.
+-- As settle_fail, with ?7 attempts to add, and ?8 the new limit or 0.
 UPDATE biz_outbox_event
-SET publish_status = {to:fail}, retry_count = retry_count + ?7, max_retry_count = max(max_retry_count, ?8),
+SET publish_status = {to:fail}, retry_count = retry_count + ?7,
+    max_retry_count = coalesce(nullif(?8, 0), max_retry_count),
     fail_reason = ?6, update_time = ?4, locked_by = NULL, lock_until = NULL, next_retry_time = ?5
 WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND {from:fail}
 

@@ -173,8 +173,9 @@ VALUES {rows}
 DELETE FROM waybill_subscription_held WHERE subscription = ? AND event_id IN (SELECT value FROM json_each(?))
 
 -- name: held_free
--- ? now, ? subscription, ? never.
-UPDATE waybill_subscription_held SET due = ? WHERE subscription = ? AND due = ? AND dead = 0
+-- ? now, ? subscription, ? now, ? never.
+UPDATE waybill_subscription_held SET due = ?
+WHERE subscription = ? AND due > ? AND (due = ? OR (due = queued AND aggregate >= 0)) AND dead = 0
 
 -- name: unowed
 -- With `unqueued`, the condition that no subscription needs the event any more.

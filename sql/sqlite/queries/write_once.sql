@@ -2,23 +2,32 @@
 
 -- name: new_events
 -- Rows of three kinds: the id of a new event; a blocker with its aggregate; and the first due times.
--- ?1, ?2 the ids to skip; ?3 for {ours}; ?4 limit; ?5 whether dead events block; ?6 limit of each kind of blockers.
+-- ?1 now; ?2, ?3 the ids to skip; ?4 for {ours}; ?5 limit; ?6 whether dead events block; ?7 limit of each kind of
+-- blockers. Beyond the horizon (see kHoldHorizon), only the first 1,000 pending events are looked at.
 SELECT * FROM (SELECT id, NULL, NULL, NULL FROM biz_outbox_event INDEXED BY idx_outbox_new
-               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL AND id NOT BETWEEN ?1 AND ?2 {ours}
-               ORDER BY id LIMIT ?4)
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL AND id NOT BETWEEN ?2 AND ?3 {ours}
+               ORDER BY id LIMIT ?5)
 UNION ALL
-SELECT * FROM (SELECT id, aggregate_type, aggregate_id, NULL FROM biz_outbox_event INDEXED BY idx_outbox_new
-               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time >= -9223372036854775807 LIMIT ?6)
+SELECT * FROM (SELECT id, aggregate_type, aggregate_id, CASE WHEN {scheduled} THEN next_retry_time END
+               FROM biz_outbox_event INDEXED BY idx_outbox_new
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time <= {horizon} LIMIT ?7)
+UNION ALL
+SELECT id, aggregate_type, aggregate_id, NULL
+FROM (SELECT id, aggregate_type, aggregate_id, {scheduled} AS is_scheduled
+      FROM biz_outbox_event INDEXED BY idx_outbox_new
+      WHERE publish_status = 0 AND deleted = 0 AND next_retry_time > {horizon}
+      ORDER BY next_retry_time LIMIT min(?7, 1000))
+WHERE NOT is_scheduled
 UNION ALL
 SELECT * FROM (SELECT id, aggregate_type, aggregate_id, NULL FROM biz_outbox_event INDEXED BY idx_outbox_lease
-               WHERE publish_status = 1 AND deleted = 0 LIMIT ?6)
+               WHERE publish_status = 1 AND deleted = 0 LIMIT ?7)
 UNION ALL
 SELECT * FROM (SELECT id, aggregate_type, aggregate_id, NULL FROM biz_outbox_event INDEXED BY idx_outbox_failed
                WHERE publish_status = 3 AND deleted = 0 AND next_retry_time >= -9223372036854775807
-                 AND (?5 OR retry_count < max_retry_count) LIMIT ?6)
+                 AND (?6 OR retry_count < max_retry_count) LIMIT ?7)
 UNION ALL
 SELECT * FROM (SELECT id, aggregate_type, aggregate_id, NULL FROM biz_outbox_event INDEXED BY idx_outbox_failed
-               WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NULL AND ?5 LIMIT ?6)
+               WHERE publish_status = 3 AND deleted = 0 AND next_retry_time IS NULL AND ?6 LIMIT ?7)
 UNION ALL
 SELECT * FROM (SELECT NULL, NULL, NULL, next_retry_time FROM biz_outbox_event INDEXED BY idx_outbox_new
                WHERE publish_status = 0 AND deleted = 0 AND next_retry_time >= -9223372036854775807
@@ -29,8 +38,8 @@ SELECT * FROM (SELECT NULL, NULL, NULL, next_retry_time FROM biz_outbox_event IN
                  AND retry_count < max_retry_count ORDER BY next_retry_time LIMIT 1)
 
 -- name: in_partitions
--- A part of new_events. ?3 one bit for each partition.
-AND (?3 >> waybill_partition(aggregate_id)) & 1 = 1
+-- A part of new_events. ?4 one bit for each partition.
+AND (?4 >> waybill_partition(aggregate_id)) & 1 = 1
 
 -- name: read_unclaimed
 -- ?1 ids as JSON.

@@ -15,7 +15,7 @@ CREATE TABLE biz_outbox_event (
     event_headers     TEXT             CHECK (json_type(event_headers) = 'object'),
     publish_status    INTEGER NOT NULL DEFAULT 0 CHECK (publish_status BETWEEN 0 AND 4),
     retry_count       INTEGER NOT NULL DEFAULT 0,
-    max_retry_count   INTEGER NOT NULL DEFAULT 5,
+    max_retry_count   INTEGER NOT NULL DEFAULT 40,
     next_retry_time   INTEGER          CHECK (typeof(next_retry_time) IN ('integer', 'null')),
     locked_by         TEXT,
     lock_until        INTEGER          CHECK (typeof(lock_until) IN ('integer', 'null')),

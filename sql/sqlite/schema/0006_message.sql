@@ -9,7 +9,7 @@ CREATE TABLE IF NOT EXISTS biz_message_event (
     event_payload    TEXT    NOT NULL CHECK (json_valid(event_payload)),
     event_status     INTEGER NOT NULL DEFAULT 0 CHECK (event_status BETWEEN 0 AND 4),
     retry_count      INTEGER NOT NULL DEFAULT 0,
-    max_retry_count  INTEGER NOT NULL DEFAULT 3,
+    max_retry_count  INTEGER NOT NULL DEFAULT 40,
     next_retry_time  INTEGER          CHECK (typeof(next_retry_time) IN ('integer', 'null')),
     last_handle_time INTEGER,
     success_time     INTEGER,

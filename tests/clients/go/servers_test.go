@@ -18,6 +18,9 @@ import (
 // One test has them all, because creating the tables takes longer than any of them.
 func TestServers(t *testing.T) {
 	onServers(t, func(t *testing.T, s *store.Store) {
+		if s.Dialect != waybill.Postgres { // Older tables have JSON columns, which round and refuse some payloads.
+			must(s.DB.Exec("ALTER TABLE biz_outbox_event MODIFY event_payload JSON NOT NULL, MODIFY event_headers JSON"))
+		}
 		for _, level := range []sql.IsolationLevel{sql.LevelReadCommitted, sql.LevelRepeatableRead} {
 			for _, wanted := range []waybill.Status{waybill.Duplicate, waybill.Conflict, waybill.Inserted} {
 				t.Run(fmt.Sprint("race ", level, " ", wanted), func(t *testing.T) { race(t, s, level, wanted) })

@@ -17,7 +17,7 @@ func TestZeroValuesMeanTheDefaults(t *testing.T) {
 	event.Headers = map[string]string(nil)
 	equal(t, must(stored(ctx, s, waybill.Options{}, event)), waybill.StoredEvent{
 		No: "E1", AggregateType: "ORDER", AggregateID: "17", Type: "ORDER_PAID", Source: "waybill", Channel: "MQ",
-		Payload: json.RawMessage("{}"), Version: 1, MaxAttempts: 5,
+		Payload: json.RawMessage("{}"), Version: 1, MaxAttempts: 40,
 	})
 }
 

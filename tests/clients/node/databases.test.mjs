@@ -150,8 +150,13 @@ async function roundTrips({ open, outbox, dialect }) {
   await db.rollback();
 }
 
-onEachDatabase(async ({ dialect }, check) => {
+onEachDatabase(async ({ dialect, open }, check) => {
   if (dialect === "sqlite") return;
+  if (dialect === "mysql") {
+    // Older tables have JSON columns, which round and refuse some payloads.
+    const db = await open();
+    await db.run("ALTER TABLE biz_outbox_event MODIFY event_payload JSON NOT NULL, MODIFY event_headers JSON");
+  }
   for (const isolation of ["READ COMMITTED", "REPEATABLE READ"]) {
     await check(`two writers race under ${isolation}`, (database) => races(isolation, database));
   }

@@ -144,6 +144,7 @@ test("the options apply, and are checked", () => {
   assert.throws(() => sqliteOutbox({ maxPayload: NaN }), RangeError);
   assert.throws(() => sqliteOutbox({ source: "" }), { field: "event_source" });
   assert.throws(() => schemaStatements("oracle"), RangeError);
+  assert.throws(() => schemaStatements("sqlite", "device"), RangeError);
 });
 
 test("a function that does not say how many rows changed is an error, not a duplicate", async () => {

@@ -1,4 +1,4 @@
-"""One project with a database of each kind. MariaDB's has its tables from `waybill init`, the others by migration."""
+"""One project with a database of each kind. MariaDB's has older tables, the others get theirs by migration."""
 
 import asyncio
 import functools
@@ -32,7 +32,8 @@ class Router:
 
 
 def setUpModule():
-    for alias, kind in {**KINDS, "reports": "sqlite", "partial": "mariadb", "bare": "sqlite"}.items():
+    for alias, kind in {**KINDS, "reports": "sqlite", "partial": "mariadb", "bare": "sqlite",
+                        "keeping": "sqlite"}.items():
         URLS[alias] = unittest.enterModuleContext(stores.empty_database(servers()[kind]))
     databases = {alias: django_database(url) for alias, url in URLS.items()}
     databases["reports"]["OPTIONS"] = {}
@@ -40,6 +41,7 @@ def setUpModule():
     django.setup()
     unittest.addModuleCleanup(connections.close_all)
     stores.waybill("init", URLS["mariadb"])
+    stores.run_sql(URLS["mariadb"], f"DELETE FROM {stores.RULES}")
     for alias in (*KINDS, "reports"):
         call_command("migrate", database=alias, verbosity=0)
 
@@ -65,12 +67,17 @@ class Migration(unittest.TestCase):
         call_command("migrate", database="partial", verbosity=0)
 
     def test_the_tables_are_created_by_run_syncdb_when_migrations_are_disabled(self):
-        with django.test.override_settings(MIGRATION_MODULES={"waybill": None}, WAYBILL_PRESET=None):
+        with django.test.override_settings(MIGRATION_MODULES={"waybill": None}):
             for alias in ("bare", "bare", "reports"):
                 call_command("migrate", database=alias, run_syncdb=True, verbosity=0)
         self.assertEqual(waybill.testing.events(connections["bare"]), [])
-        self.assertNotIn("preset production", stores.waybill("rules", URLS["bare"]))
         self.assertRaises(waybill.NoTablesError, waybill.testing.events, connections["reports"])
+
+    def test_tables_that_decline_the_preset_get_no_rule_that_deletes_not_even_from_a_later_init(self):
+        with django.test.override_settings(WAYBILL_PRESET=None):
+            call_command("migrate", database="keeping", verbosity=0)
+        stores.waybill("init", URLS["keeping"])
+        self.assertEqual(stores.run_sql(URLS["keeping"], f"SELECT name FROM {stores.RULES}"), "")
 
     def test_going_back_to_migration_zero_and_running_flush_delete_no_events(self):
         new = event()

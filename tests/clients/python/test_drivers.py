@@ -157,7 +157,7 @@ class Tables(unittest.TestCase):
         self.assertRaises(psycopg.errors.UniqueViolation, client.append_all, [event(), event()])
 
     def test_append_all_names_the_event_whose_json_mariadb_refuses(self):
-        client = self.client("mariadb")
+        client = self.client("mariadb", options="?payload=json")
         for text in ("[" * 32 + "]" * 32, r'"\ud83d"'):
             events = [event([[1]]), event(waybill.RawJSON(text)), event()]
             self.assertRaisesRegex(waybill.InvalidEventError, events[1].no, client.append_all, events)
@@ -165,17 +165,17 @@ class Tables(unittest.TestCase):
     def test_only_the_first_event_with_a_json_number_that_mysql_rounds_is_logged(self):
         kept = event(waybill.RawJSON('[18446744073709551615,0.30000000000000004,1.500000000000000000,'
                                      '"1.123456789012345678"]'))
+        client = self.client("mysql9", options="?payload=json")
         for text in ("12345678901234567.89", "[18446744073709551616]", '{"a":-1.123456789012345678e-3}'):
-            with self.subTest(text), Blocking("pymysql", database("mysql9")) as client:
+            with self.subTest(text):
                 own, rounded = waybill.Outbox(), event(waybill.RawJSON(text))
-                client.begin()
                 with self.assertLogs("waybill") as logs:
                     own.append_all(client.client.connection, [kept, rounded])
                     own.append(client.client.connection, event(rounded.data))
                 self.assertEqual([one.args for one in logs.records], [(rounded.no,)])
 
-    def test_a_text_column_keeps_the_digits_without_a_warning(self):
-        client, text = self.client("mysql9", options="?payload=text"), "12345678901234567.89"
+    def test_a_new_table_keeps_the_digits_without_a_warning(self):
+        client, text = self.client("mysql9"), "12345678901234567.89"
         with self.assertNoLogs("waybill"):
             client.append(event(waybill.RawJSON(text)))
         self.assertEqual(client.events()[0].raw_data, text)

@@ -98,10 +98,13 @@ class WithStore(unittest.TestCase):
 
 class Threads(WithStore):
     def test_a_handler_fails_if_it_raises_or_returns_an_unrun_coroutine_or_generator(self) -> None:
-        acts = [coroutine, generator, async_generator, lambda _: sys.exit("\ud800"), lambda _: next(iter(())), repr]
-        add(self.url, *"012345")
-        with self.assertLogs("waybill") as log, self.handlers(lambda event: acts[int(event.no)](event)):
-            self.assertEqual(outcomes(self.url), [DEAD] * 5 + [SUCCEEDED])
+        acts = [coroutine, generator, async_generator, lambda _: sys.exit("\ud800"), lambda _: next(iter(()))]
+        handlers = self.handlers(lambda event: "good" in event.no or acts[int(event.no)](event))
+        with self.assertLogs("waybill") as log, handlers:
+            # A success follows each failure, because failures in a row would stop the counting of attempts.
+            for number in range(5):
+                add(self.url, str(number), f"{number} good")
+                self.assertEqual(outcomes(self.url)[-2:], [DEAD, SUCCEEDED])
         self.assertEqual(sum("Traceback" in line for line in log.output), 5)
 
     def test_handlers_run_in_registration_order_and_get_an_immutable_event(self) -> None:

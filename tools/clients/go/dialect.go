@@ -24,23 +24,21 @@ var files embed.FS
 
 // Schema returns the statements that create Waybill's tables in a database that has none, for a migration. They have
 // no semicolon at the end. The command `waybill init` upgrades the tables later.
-func (d Dialect) Schema() []string { return d.script(".sql") }
-
-// ProductionSchema is [Dialect.Schema] for tables with the preset "production", which keeps each aggregate in order.
-func (d Dialect) ProductionSchema() []string { return d.script("-production.sql") }
-
-func (d Dialect) script(suffix string) []string {
-	return strings.Split(strings.TrimRight(d.read(string(d)+suffix), ";\n"), ";\n\n")
+func (d Dialect) Schema() []string {
+	return strings.Split(strings.TrimRight(d.read(string(d)+".sql"), ";\n"), ";\n\n")
 }
+
+// ProductionSchema is another name for [Dialect.Schema].
+func (d Dialect) ProductionSchema() []string { return d.Schema() }
 
 // CreateTables runs the statements of [Dialect.Schema].
 func (d Dialect) CreateTables(ctx context.Context, db Executor) error {
 	return runAll(ctx, db, d.Schema())
 }
 
-// CreateProductionTables runs the statements of [Dialect.ProductionSchema].
+// CreateProductionTables is another name for [Dialect.CreateTables].
 func (d Dialect) CreateProductionTables(ctx context.Context, db Executor) error {
-	return runAll(ctx, db, d.ProductionSchema())
+	return d.CreateTables(ctx, db)
 }
 
 func runAll(ctx context.Context, db Executor, statements []string) error {

@@ -24,7 +24,7 @@ func (o *Outbox) warnOfRounding(ctx context.Context, tx Executor, rows []row) er
 		if !o.hasMetRounding.Swap(true) && len(jsonColumns) > 0 {
 			log.Printf("waybill: event %q: a number in it loses digits (further such events are not named): MySQL's "+
 				"JSON type rounds numbers to about 16 digits, except 64-bit integers; write longer ones as strings, "+
-				"or make biz_outbox_event.event_payload LONGTEXT (for new tables: payload=text in the URL)",
+				"or make biz_outbox_event.event_payload LONGTEXT",
 				rows[i][colNo])
 		}
 	}

@@ -16,8 +16,7 @@ var (
 	ErrUnsupportedTransaction = errors.New("waybill: this transaction cannot be used")
 	// ErrNoTables matches, by [errors.Is], the error for a missing table. That error wraps the driver's.
 	ErrNoTables = errors.New(
-		"waybill: the database has no waybill tables; create them with `waybill init --preset production` " +
-			"or Dialect.CreateProductionTables")
+		"waybill: the database has no waybill tables; create them with `waybill init` or Dialect.CreateTables")
 	// ErrCharacterSet matches, by [errors.Is], the error for a MySQL connection that would damage text.
 	ErrCharacterSet = errors.New("waybill: the connection's character set must be utf8mb4")
 )

@@ -36,7 +36,8 @@ type Event struct {
 	Remark string
 	// Version is the payload's schema version, which defaults to 1. Set it with [Int].
 	Version *int
-	// MaxAttempts is the number of failed attempts after which the event is dead, 5 by default. Set it with [Int].
+	// MaxAttempts is the number of failed attempts after which the event is dead. Set it with [Int]. Nil is
+	// stored as 40, which leaves the number to the relay's retry policy.
 	MaxAttempts *int
 
 	// Delay postpones delivery. It counts from the database's clock, not from that of this process.

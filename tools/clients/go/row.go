@@ -40,8 +40,8 @@ var columns = [columnCount]column{
 
 // The defaults that a statement can hold in place of a parameter, and their SQL. All other columns default to NULL.
 var (
-	defaults = row{colVersion: "1", colChannel: "MQ", colMaxAttempts: "5"}
-	literals = row{colVersion: "1", colChannel: "'MQ'", colMaxAttempts: "5"}
+	defaults = row{colVersion: "1", colChannel: "MQ", colMaxAttempts: "40"}
+	literals = row{colVersion: "1", colChannel: "'MQ'", colMaxAttempts: "40"}
 )
 
 type column struct {

@@ -8,7 +8,7 @@ const read = (name) => readFileSync(`../go/sql/${name}`, "utf8").replaceAll("\r\
 const script = (name) => read(`${name}.sql`).trim().replace(/;$/, "").split(";\n\n");
 const schemas = {};
 for (const database of ["sqlite", "mysql", "mariadb", "postgres"]) {
-  schemas[database] = { none: script(database), production: script(`${database}-production`) };
+  schemas[database] = script(database);
 }
 
 /**

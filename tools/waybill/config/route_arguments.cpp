@@ -70,7 +70,7 @@ std::vector<std::string> rules_set_by_flags(const CLI::App& app) {
     if (const CLI::Option* flag = app.get_option_no_throw("--" + std::string{rule.name});
         flag != nullptr && flag->count() > 0)
       names.emplace_back(rule.name);
-  // These flags are not named like a rule, but the store's rules `pipeline` and `idle-poll` affect their values too.
+  // These flags are not named like a rule, but their defaults depend on the route or on the rule `idle-poll`.
   for (const std::string name : {"workers", "poll", "recovery"})
     if (const CLI::Option* flag = app.get_option_no_throw("--" + name); flag != nullptr && flag->count() > 0)
       names.push_back(name);

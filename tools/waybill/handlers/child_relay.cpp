@@ -138,10 +138,9 @@ int run_as_child_of_service(RelayArguments& arguments, Session& session, const s
 
   session.common.store = start.store_url;
   arguments.create_tables = arguments.create_tables || start.create_tables;
-  if (start.create_tables && session.common.preset.empty()) session.common.preset = "production";
   if (arguments.create_tables) add_time_zone_of_driver(start, session);
   if (start.handlers.types.empty()) {
-    if (arguments.create_tables) create_missing_tables(session);
+    if (arguments.create_tables) create_missing_tables(session, arguments.service);
     return kDone;
   }
   if (arguments.drain) require_no_other_relay(start.route_pattern, session);

@@ -24,9 +24,8 @@ struct CheckOptions : HealthOptions {
     visit("dead-crit", dead.crit, "as --dead-warn, for the state critical");
     visit("ahead-warn", ahead.warn,
           "warn when this many leases or retry delays began in the future, because the clock was set back");
-    visit("down-warn", down.warn,
-          "warn when a destination has been down or failing this long; 0s: never, but see check=strict below");
-    visit("down-crit", down.crit, "as --down-warn, for the state critical; 0s: never, but see check=strict below");
+    visit("down-warn", down.warn, "warn when a destination has been down or failing this long; 0s: at once");
+    visit("down-crit", down.crit, "as --down-warn, for the state critical; 0s: never");
     visit("table-warn", table.warn,
           "warn at this many kinds of fault that other programs caused in the outbox table, such as an altered column");
     visit("table-crit", table.crit,

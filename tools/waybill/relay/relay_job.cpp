@@ -113,12 +113,13 @@ void raise_open_file_limit(const RelayArguments& arguments, const ServiceOptions
 /// Connects to a store for work, after creating its tables if that is asked for. Thread-safe.
 class StoreConnector {
  public:
-  StoreConnector(const Session& store, bool create_tables) : store_(store), create_tables_(create_tables) {}
+  StoreConnector(const Session& store, const RelayArguments& arguments)
+      : store_(store), flags_(arguments.service), create_tables_(arguments.create_tables) {}
 
   std::unique_ptr<IEventRepository> connect() {
     std::unique_lock lock(mutex_);
     if (early_connection_) return std::move(early_connection_);
-    if (create_tables_) create_missing_tables(store_);
+    if (create_tables_) create_missing_tables(store_, flags_);
     create_tables_ = false;
     lock.unlock();
     return store_.open(OpenMode::read_write);
@@ -128,6 +129,7 @@ class StoreConnector {
 
  private:
   const Session& store_;
+  const ServiceOptions& flags_;
   bool create_tables_;
   std::mutex mutex_;
   std::unique_ptr<IEventRepository> early_connection_;
@@ -168,8 +170,6 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
                                const std::function<Store(const Session&)>& connect) {
   ServiceOptions options = arguments.service;
   options.workers = static_cast<unsigned>(arguments.workers);
-  options.ordering = arguments.order == "aggregate" ? Ordering::aggregate : Ordering::none;
-  options.dead_head = arguments.dead_head == "skip" ? DeadHead::skip : DeadHead::block;
   options.retry = RetryPolicy::parse(arguments.retry);
   options.on_stuck = end_programs;  // A run that is stuck is the process's last.
   for (const Session& store : stores) {
@@ -206,7 +206,7 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     for (Session& store : stores) store.common.listed_as.clear();
   std::shared_ptr<StoreConnector> last;
   ServiceOptions options = service_options(arguments, stores, [&](const Session& store) {
-    last = std::make_shared<StoreConnector>(store, arguments.create_tables);
+    last = std::make_shared<StoreConnector>(store, arguments);
     return Store{[connector = last] { return connector->connect(); }};
   });
   options.log = session.log();

@@ -17,7 +17,7 @@ struct RelayArguments {
   ServiceOptions service{};  ///< What flags set directly. The stores are added later.
   std::vector<std::string> to_flags{};
   std::size_t workers{1};
-  std::string order{"none"};
+  std::string order{"aggregate"};
   std::string dead_head{"block"};
   std::string retry{RetryPolicy{}.to_string()};
   std::string listen{};

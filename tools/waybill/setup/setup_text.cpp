@@ -108,9 +108,10 @@ std::string generate_config_toml(const SetupChoices& choices, SecretVariables& s
                      toml_comment("Where events go. A further [[route]] with match = \"order.*\" takes those topics.");
   for (const RouteOptions& route : choices.routes)
     body += (&route == &choices.routes.front() ? "" : "\n") + route_section(route, secrets);
-  std::string head = toml_comment("Written by `waybill setup`. Every command takes this file with -c.") + "\n" +
-                     toml_comment("`waybill init` keeps these rules in the store, and `waybill rules` shows them.") +
-                     toml_line("preset", choices.preset) + "\n";
+  std::string head = toml_comment("Written by `waybill setup`. Every command takes this file with -c.") + "\n";
+  if (choices.names_preset)
+    head += toml_comment("`waybill init` keeps these rules in the store, and `waybill rules` shows them.") +
+            toml_line("preset", choices.preset) + "\n";
   if (!secrets.names().empty())
     head += toml_comment("The secrets come from the environment, or else from this file beside it.") +
             toml_line("env-file", choices.env_file) + "\n";

@@ -15,7 +15,8 @@ struct SetupChoices {
   std::string log_target_store_url{};  ///< The URL of the store that takes the events, if the log is followed.
   std::vector<RouteOptions> routes{};
   std::string preset{};
-  std::string env_file{};  ///< The name has no folder, since the file lies beside the configuration.
+  bool names_preset{false};  ///< The file names it, since `init` would not choose it by itself.
+  std::string env_file{};    ///< The name has no folder, since the file lies beside the configuration.
 };
 
 /// Returns the TOML, with comments. Its secrets go to `secrets`.

@@ -14,7 +14,6 @@
 #include "store/store_file.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/notes.hpp"
-#include "waybill/detail/rule_values.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -57,7 +56,7 @@ bool lacks_tables(const StorageError& error) {
 /// Opens the store for writing, and throws what that throws. If the URL names a preset, and the store has no rules and
 /// no relay has run on it, stores that preset.
 ///
-/// Such a store exists if a migration tool made the tables, or a crash came before the rules were stored. Once a relay
+/// Such a store exists if a migration tool has run the SQL of an earlier release, which had no rules. Once a relay
 /// has run, only an operator may adopt a preset, since it deletes old events.
 void apply_preset_to_unused_store(const Session& session) {
   Url url = session.store_url();
@@ -70,6 +69,24 @@ void apply_preset_to_unused_store(const Session& session) {
   if (preset.empty() || notes::kRules.exists(*store) || store->note(notes::kRoutes)) return;
   change_rules(*store, {{"preset", preset}});
   session.log()(LogLevel::info, "gave " + session.store_name() + " the preset " + preset);
+}
+
+void record_flags_as_rules(IEventRepository& store, const ServiceOptions& flags) {
+  RuleValues values;
+  if (flags.ordering) values["order"] = flags.ordering == Ordering::none ? "none" : "aggregate";
+  if (flags.dead_head) values["dead-head"] = flags.dead_head == DeadHead::skip ? "skip" : "block";
+  const auto [archive_after, purge_after] = flags.maintenance.retention;
+  if (archive_after) values["archive-after"] = format_duration(*archive_after);
+  // Who archives and names no age for purging means to keep the archive.
+  if (archive_after || std::count(flags.named.begin(), flags.named.end(), "purge-after") != 0)
+    values["purge-after"] = purge_after ? format_duration(*purge_after) : "never";
+  // An age of 0 is no rule's value. A table that was only mended keeps what it has, since this call recorded no preset.
+  const StoreRules rules = read_rules(store);
+  std::erase_if(values, [&](const auto& one) {
+    const Rule* known = rules.find(one.first);
+    return parse_duration(one.second) == Duration{0} || (known != nullptr && known->origin != Rule::Origin::preset);
+  });
+  if (!values.empty() && rules.find("preset") != nullptr) change_rules(store, values, "--create-tables");
 }
 
 void require_writable_store(const std::string& path) {
@@ -90,7 +107,7 @@ std::unique_ptr<IEventRepository> create_store(const Session& session, const Url
   return session.open(is_absent(path) ? url : without_recover_option(url), OpenMode::create);
 }
 
-void create_missing_tables(const Session& session) {
+void create_missing_tables(const Session& session, const ServiceOptions& flags) {
   try {
     apply_preset_to_unused_store(session);
   } catch (const StorageError& error) {
@@ -100,9 +117,8 @@ void create_missing_tables(const Session& session) {
     if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
       session.log()(LogLevel::error, "the store that was at '" + path +
                                          "' is gone, with its events; `waybill restore` brings a backup back");
-    const auto store = create_store(session, session.store_url());
-    session.log()(LogLevel::info,
-                  "created the tables of " + session.store_name() + missing_preset_notice(*store, session));
+    record_flags_as_rules(*create_store(session, session.store_url()), flags);
+    session.log()(LogLevel::info, "created the tables of " + session.store_name());
   }
 }
 
@@ -114,22 +130,7 @@ std::string init_command_for(const StorageError& error, const Session& session) 
   if (url.option("preset") != nullptr) return command;
   const std::string* profile = url.option("profile");
   const bool is_device = profile != nullptr && !detail::find_choice(*profile, "device").empty();
-  return command + " --preset " + detail::recommended_preset(is_device);
-}
-
-std::string preset_command_for(const IEventRepository& store, const Session& session) {
-  return command_for(session, "init") + " --preset " + detail::recommended_preset(store.store_traits().spares_flash);
-}
-
-std::string missing_preset_notice(IEventRepository& store, const Session& session) {
-  const StoreRules rules = read_rules(store);
-  if (rules.find("preset") != nullptr || store.store_traits().is_in_memory) return {};
-  std::string off;
-  if (rules.value("order") != "aggregate") off += ", no order";
-  if (rules.find("retry") == nullptr) off += ", only five attempts";
-  if (rules.find("purge-after") == nullptr && !store.store_traits().has_existing_table) off += ", no purging";
-  if (off.empty()) return {};
-  return ", without a preset:" + off.substr(1) + ". `" + preset_command_for(store, session) + "` changes that";
+  return is_device ? command + " --preset device" : command;
 }
 
 std::optional<TableModel> adopted_table_of(const Session& session) {

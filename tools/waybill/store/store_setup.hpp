@@ -5,6 +5,7 @@
 #include <string>
 
 #include "session.hpp"
+#include "waybill/relay_service.hpp"
 
 namespace waybill::cli {
 
@@ -16,14 +17,11 @@ constexpr const char* kCreateTablesHelp = "create the tables if the store has no
 
 /// Implements `--create-tables`. Existing tables are kept: older programs may share them, their indexes were chosen,
 /// and this user may have no right to alter them.
-void create_missing_tables(const Session& session);
+/// A new store gets the order and retention among the options that flags have set, or its preset would overrule them.
+void create_missing_tables(const Session& session, const ServiceOptions& flags);
 
-/// Returns the command that mends this error, or "" if `init` does not. For a new store it names a preset.
+/// Returns the command that mends this error, or "" if `init` does not.
 [[nodiscard]] std::string init_command_for(const StorageError& error, const Session& session);
-/// Returns the command that gives the store the preset that suits it.
-[[nodiscard]] std::string preset_command_for(const IEventRepository& store, const Session& session);
-/// Returns the end of a sentence that says what is off in a store without a preset, or "". Throws StorageError.
-[[nodiscard]] std::string missing_preset_notice(IEventRepository& store, const Session& session);
 
 /// Implements `--check`: throws what opening the store for work would throw. Returns false if there is nothing to open
 /// yet, because the start will create it.

@@ -92,12 +92,6 @@ Finding health_verdict_finding(IEventRepository& store, const Session& session) 
           "see `" + command_for(session, "check") + "`"};
 }
 
-Finding with_preset_advice(Finding finding, IEventRepository& store, const Session& session) {
-  if (finding.name == "preset" && read_rules(store).find("preset") == nullptr)
-    finding.advice = "to adopt one: " + preset_command_for(store, session);
-  return finding;
-}
-
 #ifdef WAYBILL_WITH_SETUP
 constexpr bool kWithBrokerChecks = true;
 #else
@@ -126,11 +120,9 @@ struct DoctorArguments {
     for (const RouteState& route : saved_routes(store).value_or(std::vector<RouteState>{}))
       if (const std::string url = route.target(); brokers::find_broker(url.substr(0, url.find(':'))) != nullptr)
         findings.push_back({Level::ok, "durability", url + ": not examined; name it with --to or --config", {}});
-  const StoreRules rules = read_rules(store);
-  const Connectors connectors = connectors_of(session.transports);
   for (auto url = urls.begin(); url != urls.end(); ++url)
     if (std::find(urls.begin(), url, *url) == url)
-      for (Finding& one : durability_findings(connectors.url_by_rules(*url, rules))) findings.push_back(std::move(one));
+      for (Finding& one : durability_findings(*url)) findings.push_back(std::move(one));
   return findings;
 } catch (const ConfigError& error) {
   return {{Level::warning, "durability", error.what(), "correct the destination's URL"}};
@@ -149,7 +141,7 @@ class FindingCollector {
       for (Finding& finding : store.diagnose()) add(std::move(finding), true);
     });
     run_check_catching_errors({"preset"}, true, [&] {
-      for (Finding& finding : rule_findings(store)) add(with_preset_advice(std::move(finding), store, session), strict);
+      for (Finding& finding : rule_findings(store)) add(std::move(finding), strict);
     });
     StoreCounts counts;
     run_check_catching_errors({"backlog", "dead"}, true, [&] {

@@ -33,9 +33,9 @@ constexpr const char* kInitExamples =
 changes to the tables, without making a column narrower. It prints each change to an existing table; running it again
 changes nothing. With [[store]]s in --config it initializes every store, or only the one that --store NAME names.
   --preset NAME    production or device: rules for order, retries, retention and speed, for all users of the
-                   store. Give it once; `waybill rules` shows what it has set
-  --indexes lean   what delivery needs (default on SQLite and PostgreSQL, and with a preset)
-  --indexes full   also indexes for searching big tables; slows every write (default on MySQL)
+                   store. New tables get production; an older store gets a preset only if you name one
+  --indexes lean   what delivery needs (the default)
+  --indexes full   also indexes for searching big tables; slows every write
 
 --print-sql puts an empty line after each statement; run them with the database's client or a migration tool. MySQL and
 MariaDB name their collations differently, so the server is asked which it is, unless you give --dialect. If the server
@@ -43,13 +43,13 @@ does not answer, or with --dialect any, the SQL has both collations in version c
 stripComments:false.
 
 Examples:
-  waybill init --store sqlite:events.db --preset production
+  waybill init --store sqlite:events.db
   waybill init --store 'sqlite:sensor.db?max_bytes=64MiB' --preset device
   waybill init --store sqlite:events.db --indexes full
   waybill init --store sqlite:sensor.db --origin device-7
   waybill init --store sqlite:events.db --dry-run
   waybill init --store sqlite:events.db --print-sql | sqlite3 events.db
-  waybill init --store mysql://app@db.example/shop --indexes lean)";
+  waybill init --store mysql://app@db.example/shop)";
 
 struct InitOptions {
   std::string indexes;
@@ -138,8 +138,10 @@ std::string preset_notice(const StoreRules& rules) {
 
 void print_plan(const Url& url, const InitOptions& options, const Session& session) {
   std::vector<std::string> changes = planned_changes(url, session);
-  if (const std::string* preset = url.option("preset"); preset != nullptr && !has_preset(url, session))
-    changes.push_back("store the rules of the preset " + *preset);
+  if (const std::string* preset = url.option("preset"); preset != nullptr && !has_preset(url, session)) {
+    const std::string line = "store the rules of the preset " + *preset;
+    if (std::find(changes.begin(), changes.end(), line) == changes.end()) changes.push_back(line);
+  }
   if (!options.origin.empty()) changes.push_back("set the origin to " + options.origin);
   if (session.common.json) {
     print_json_line(object_text({{"store", session.store_name()}, {"dry_run", true}, {"changes", changes}}));
@@ -155,9 +157,6 @@ int run(const InitOptions& options, const Session& session) {
     throw ConfigError("--origin must be 1 to 64 letters, digits and -._:/@");
   if (options.print_sql) {
     print(schema_text(url, options, session));
-    if (const std::string* preset = url.option("preset"))
-      session.tell("init: when these statements have run, store the preset's rules with: " +
-                   command_for(session, "rules") + " preset=" + *preset);
     return kDone;
   }
   if (options.dry_run) {
@@ -171,8 +170,7 @@ int run(const InitOptions& options, const Session& session) {
   if (session.common.json)
     print_line(object_text({{"store", session.store_name()}, {"ready", true}, {"preset", preset, !preset.empty()}}));
   else
-    session.tell("init: " + session.store_name() + " is ready" + preset_notice(rules) +
-                 missing_preset_notice(*repository, session));
+    session.tell("init: " + session.store_name() + " is ready" + preset_notice(rules));
   return kDone;
 }
 

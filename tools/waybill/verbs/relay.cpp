@@ -44,7 +44,7 @@ for order and retention (archive-after, purge-after), which hold whatever the fl
 
 --retry POLICY is a list of delays, the last one repeats (1m,5m,30m,2h), or exponential:BASE,FACTOR,CAP
 (exponential:1s,2,1h); either may end in ;jitter=0.2, which lengthens each delay by a random 0 to 20% (default: 0 to
-10%).
+10%), and in ;attempts=10, for the events that set no max_retry_count (default: 40).
 
 Signals: SIGINT and SIGTERM stop claiming, let deliveries end within --shutdown-deadline and release the other claimed
 events without counting an attempt; programs that an `exec:` destination still runs are ended. A second Ctrl-C releases
@@ -58,7 +58,7 @@ delivered is kept, also when a delivery did not end in time.
 
 Examples:
   waybill relay --store sqlite:events.db --to stdout:
-  waybill relay --store sqlite:events.db --to stdout: --order aggregate --drain > out.ndjson
+  waybill relay --store sqlite:events.db --to stdout: --drain > out.ndjson
   waybill relay --store sqlite:events.db --to 'order.*=stdout:?format=payload' --retry exponential:1s,2,1h
   waybill relay --config waybill.toml
   waybill relay --from 'postgres://app@localhost/shop?table=debezium' --store memory: --to stdout:)";
@@ -97,42 +97,18 @@ bool has_sources(const CommonOptions& common) {
                                                 [](const ListedStore& store) { return !store.sources.empty(); });
 }
 
-/// Returns whether the store's rule `sources` is `yes`. A store that is unreachable, or is yet to be created, is taken
-/// to have the preset that this relay names.
-bool has_sources_rule_enabled(const Session& store) {
-  const Url url = store.store_url();
-  const bool names_preset = url.option("preset") != nullptr;
-  try {
-    OpenContext context = store.open_context(OpenMode::read_only);
-    context.log = nullptr;  // What there is to say is said when it is opened for work.
-    const StoreRules rules = read_rules(*store.stores.open(url.to_string(), context));
-    return rules.all().empty() ? names_preset : rules.value("sources") == "yes";
-  } catch (const StorageError&) {
-    return names_preset;
-  }
-}
-
-/// Removes the configuration file's sources from the session, unless --sources or their store's rule `sources` asks for
-/// them.
+/// Removes the configuration file's sources from the session after --sources=false. Without the flag, it removes those
+/// that stand outside the [[store]] sections of a file that has some, since they name no store to fill.
 void filter_config_sources(const SourceArguments& given, Session& session) {
   CommonOptions& common = session.common;
-  if (given.uses_config_sources || !has_sources(common)) return;
-  bool leaves_any = false;
-  const std::vector<Session> stores = store_sessions(session);
-  // The rule decides only if the flag is absent, so an explicit --sources=false overrides it. `store` is nullptr for
-  // sources outside of any [[store]] when there are such sections.
-  const auto choose = [&](std::vector<ConfiguredSource>& sources, const Session* store) {
-    if (sources.empty() ||
-        (given.config_sources_flag->count() == 0 && store != nullptr && has_sources_rule_enabled(*store)))
-      return;
-    sources.clear();
-    leaves_any = true;
-  };
-  choose(common.sources, common.listed.empty() ? &session : nullptr);
-  for (std::size_t at = 0; at < common.listed.size(); ++at) choose(common.listed[at].sources, &stores[at]);
-  if (leaves_any)
-    session.log()(LogLevel::warning, "this relay does not read the sources of '" + common.config +
-                                         "'; add --sources, unless `waybill consume` reads them");
+  if (given.uses_config_sources) return;
+  if (given.config_sources_flag->count() > 0) {
+    common.sources.clear();
+    for (ListedStore& store : common.listed) store.sources.clear();
+  } else if (!common.listed.empty() && !std::exchange(common.sources, {}).empty()) {
+    session.log()(LogLevel::warning, "this relay does not read the [[source]] sections of '" + common.config +
+                                         "', which belong to no [[store]]; write them as [[store.source]]");
+  }
 }
 
 /// Adds the URLs of --from to the session's sources, and arranges for the relay to run all of them.
@@ -187,8 +163,19 @@ void switch_to_job_table(Session& session) {
   }
 }
 
+/// A flag that is absent leaves its setting to the store's rules, whatever default the help shows.
+void note_given_flags(const CLI::App& app, RelayArguments& arguments) {
+  ServiceOptions& service = arguments.service;
+  service.named = rules_set_by_flags(app);
+  if (app.count("--order") > 0) service.ordering = arguments.order == "none" ? Ordering::none : Ordering::aggregate;
+  if (app.count("--dead-head") > 0)
+    service.dead_head = arguments.dead_head == "skip" ? DeadHead::skip : DeadHead::block;
+}
+
 void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
-  add_count(app, "--batch", arguments.service.batch, "the most events that a worker holds at a time", {1, 10000});
+  add_count(app, "--batch", arguments.service.batch,
+            "the most events that a worker holds at a time; without the flag that grows to 1000 for a fast destination",
+            {1, 10000});
   add_count(app, "--workers", arguments.workers, "threads that claim and deliver, for each route", {1, kMostWorkers});
   app.add_flag("--overlap", arguments.service.overlap,
                "hold two batches, so that a fast destination gets the next while the last is recorded; a crash then "
@@ -197,7 +184,7 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
                "relays that have this flag and the same routes each deliver a separate share of the aggregates");
   app.add_flag("--write-once", arguments.service.write_once,
                "deliver new events without claiming them, so that an event's row is updated once, after the delivery, "
-               "instead of before and after");
+               "instead of before and after; the default in a new store, which --write-once=false declines");
   if constexpr (kWithSubscriptions)
     add_list(app, "--allow-destination", arguments.allowed_destination_globs,
              "deliver the store's subscriptions whose URL matches this pattern, such as 'https://*'; without the flag, "
@@ -212,9 +199,8 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   app.add_flag("--fail-on-dead", arguments.fail_on_dead, "end with status 3 if an event became dead in this run");
   add_choice(app, "--order", arguments.order, "ORDER", "none|aggregate",
              "none, or aggregate: deliver the events of each aggregate in order");
-  add_choice(
-      app, "--dead-head", arguments.dead_head, "RULE", "block|skip",
-      "with --order aggregate: block (later events of the aggregate wait behind a dead event) or skip (they pass it)");
+  add_choice(app, "--dead-head", arguments.dead_head, "RULE", "block|skip",
+             "block (later events of the aggregate wait behind a dead event) or skip (they pass it)");
   app.add_option(
          "--retry", arguments.retry,
          "the delays before the second, third and later attempts at an event that fails; the last delay repeats")
@@ -273,7 +259,8 @@ Action define_relay(CLI::App& app, Session& session) {
       *add_list(app, "--from", sources->urls, "also take events in from this source, as `consume` does")
            ->type_name("URL"));
   CLI::Option* flag = app.add_flag("--sources", sources->uses_config_sources,
-                                   "also take events in from the [[source]] sections of --config");
+                                   "take events in from the [[source]] sections of --config, which is the default; "
+                                   "--sources=false leaves them to `waybill consume`");
   ignore_global_settings(*flag);
   sources->config_sources_flag = flag;
 #ifdef WAYBILL_WITH_HANDLERS
@@ -288,7 +275,7 @@ Action define_relay(CLI::App& app, Session& session) {
   session.add_otlp_option(app);
   app.footer(kRelayExamples);
   return [arguments, sources, &app, &session] {
-    arguments->service.named = rules_set_by_flags(app);
+    note_given_flags(app, *arguments);
     const auto run = [&] {
       filter_config_sources(*sources, session);
       if (sources->uses_config_sources || !sources->urls.empty() || has_sources(session.common))
@@ -321,7 +308,7 @@ Action define_work(CLI::App& app, Session& session) {
   session.add_otlp_option(app);
   app.footer(kWorkExamples);
   return [arguments, &app, &session] {
-    arguments->relay.service.named = rules_set_by_flags(app);
+    note_given_flags(app, arguments->relay);
     arguments->relay.verb = "work";
     arguments->relay.to_flags = {exec_url(*arguments)};
     switch_to_job_table(session);

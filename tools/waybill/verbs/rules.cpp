@@ -65,7 +65,7 @@ void print_rules(IEventRepository& store, const Session& session) {
     if (spec.needs_file && store.store_traits().file.empty()) continue;
     const Rule* rule = rules.find(spec.name);
     if (spec.name == "time_zone" && !moved_zone.value.empty()) rule = rule != nullptr ? rule : &moved_zone;
-    const std::string value = rule != nullptr ? rule->value : std::string{spec.by_default};
+    const std::string value = rule != nullptr ? rule->value : rules.value_or_default(spec.name, store.store_traits());
     table.add({std::string{spec.name}, value.empty() ? "-" : value,
                rule != nullptr ? rule_origin_text(*rule, rules) : "not set", std::string{spec.help}});
     if (!session.common.json) continue;

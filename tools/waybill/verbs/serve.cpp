@@ -192,7 +192,8 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
 int run(const ServeArguments& arguments, const Session& session) {
   if (arguments.check) return check(arguments, session);
   return_freed_memory_at_once();
-  if (arguments.create_tables) create_missing_tables(session);
+  if (arguments.create_tables)
+    create_missing_tables(session, {.maintenance = arguments.maintenance, .named = arguments.rules_set_by_flags});
   Daemon daemon{session.log()};
   serve(arguments, session, daemon);
   daemon.reexec_if_reloading();

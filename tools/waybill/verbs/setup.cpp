@@ -193,11 +193,20 @@ class SetupJob {
     if (!options_.preset.empty() || of_url != nullptr) {
       preset = detail::find_choice(options_.preset.empty() ? *of_url : options_.preset, kPresets);
       why = "as you have asked";
+      choices_.names_preset = true;
     } else if (!stored.empty()) {
       preset = stored;
       why = "which the store has already";
+    } else if (choices_.database.has_store ||
+               (choices_.database.is_applications_table && !choices_.database.follows_log &&
+                choices_.database.table_name == "biz_outbox_event")) {
+      preset.clear();
+      findings_.push_back(
+          {Finding::Level::ok, "preset", "none, so that no event of the existing table is deleted", {}});
+      return;
     } else if (is_file && std::all_of(choices_.routes.begin(), choices_.routes.end(), is_mqtt)) {
       preset = "device";
+      choices_.names_preset = true;
       why = "since SQLite to MQTT is what a device does (on a server, say --preset production)";
     }
     if (preset == "device" && !is_file) throw ConfigError("the preset device is for an SQLite store");

@@ -38,8 +38,8 @@ struct MysqlOptions {
   Duration look_every{std::chrono::milliseconds{20}};  ///< how often wait_for_work looks
   OpenMode mode{OpenMode::read_write};
   Limits limits{};
-  bool full_indexes{true};              ///< `init`: also those for questions on big tables, or what delivery needs
-  bool text_payload{false};             ///< `init`: LONGTEXT keeps a payload's bytes; JSON normalises it (MySQL)
+  bool full_indexes{false};             ///< `init`: also those for questions on big tables, or what delivery needs
+  bool text_payload{true};              ///< `init`: LONGTEXT keeps a payload's bytes; JSON normalises it (MySQL)
   std::uint32_t attempts{10000};        ///< failed deliveries remembered; 0: none
   std::optional<TableModel> table;      ///< deliver from this table of the user's; empty: biz_outbox_event
   std::shared_ptr<const IClock> clock;  ///< empty: the server's clock
@@ -51,7 +51,8 @@ struct MysqlOptions {
   /// Further hosts, each with its port. Of all hosts the first that takes writes is used, or else the first that
   /// answers.
   std::vector<std::pair<std::string, std::uint16_t>> other_hosts{};
-  /// With OpenMode::create, the store gets this preset (waybill/rules.hpp): `production` or `device`.
+  /// With OpenMode::create, the store gets this preset (waybill/rules.hpp). By default only a new store gets one,
+  /// `production`.
   std::string preset{};
   /// An option that has its default gives way to the store's rule, unless it is among these names of URL options.
   std::vector<std::string> named{};

@@ -30,7 +30,8 @@ struct PostgresOptions {
   std::string time_zone{};                ///< The zone of that table's `timestamp` columns.
   std::shared_ptr<const IClock> clock{};  ///< If it is empty, the server's clock counts.
   LogSink log{};
-  /// With OpenMode::create, the store gets this preset (waybill/rules.hpp): `production` or `device`.
+  /// With OpenMode::create, the store gets this preset (waybill/rules.hpp). By default only a new store gets one,
+  /// `production`.
   std::string preset{};
   /// The URL options that the user gave explicitly. Any other option that has its default yields to the store's rule.
   std::vector<std::string> named{};

@@ -71,7 +71,8 @@ struct SqliteOptions {
   /// else the later one. A new event that would push out one of a later class is itself accepted and dropped. Give all
   /// that append to a file the same order, because its index is rebuilt for another. It does not apply to `table`.
   std::vector<RoutePattern> drop_order{};
-  /// With OpenMode::create, the store gets this preset (waybill/rules.hpp): `production` or `device`.
+  /// With OpenMode::create, the store gets this preset (waybill/rules.hpp). By default only a new store gets one,
+  /// `production`.
   std::string preset{};
   /// An option that has its default gives way to the store's rule, unless it is among these names of URL options.
   std::vector<std::string> named{};

@@ -33,10 +33,10 @@ inline constexpr Timestamp kRelayStartTime{Day{std::chrono::year{2150} / 1 / 1}}
 /// The first five options are those of HandlerRelayOptions. They have the same defaults, and the store's rules override
 /// them in the same way.
 struct TestRelayOptions {
-  std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`; other events stay pending.
-  Ordering ordering{Ordering::none};
-  DeadHead dead_head{DeadHead::block};
-  RetryPolicy retry{};  ///< Its jitter is left out, so that each delay is exact.
+  std::string pattern{"*"};             ///< `[CHANNEL:]TOPIC-GLOB`; other events stay pending.
+  std::optional<Ordering> ordering{};   ///< By default as the store's rule says, or else by aggregate.
+  std::optional<DeadHead> dead_head{};  ///< By default as the store's rule says.
+  RetryPolicy retry{};                  ///< Its jitter is left out, so that each delay is exact.
   std::size_t batch{100};
   /// What the clock shows at first. An event's times before the year 2100 count as the machine's, and are moved to this
   /// clock: "in 30 minutes" stays that. While this clock itself is before 2100, no time is moved.

@@ -11,6 +11,7 @@
 #include "common/adopted/adopted_store.hpp"
 #include "common/backups.hpp"
 #include "common/schema/schema.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -160,6 +161,10 @@ struct DeliveryTablesPlan {
     }
   }
 
+  [[nodiscard]] std::string rules_note_name(const Driver& driver) const {
+    return driver.kept_name(std::string(notes::kRules) + " of " + filter_location.metadata_scope);
+  }
+
   TableModel model;
   FilterStateLocation filter_location;
   std::optional<std::pair<std::string, std::string>> rename;  ///< The note to be set, and its value.
@@ -227,8 +232,8 @@ std::vector<std::string> tables_of_mapping(Statements& statements, const TableMo
 // Creates the delivery table of the job queue, and then that of the `chosen` table. `missing_of` returns what the
 // database lacks of a script, and `at_once` runs the work for one table, in one transaction if the dialect wants that.
 // If `excuses_jobs` returns true, a failure for the job queue is not logged.
-void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
-                            const FindMissingObjects& missing_of,
+void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen,
+                            const FirstRules& first_rules, const LogSink& log, const FindMissingObjects& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once,
                             const std::function<bool()>& excuses_jobs) {
   const auto create = [&](const TableModel& given) {
@@ -246,6 +251,8 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
       if (!plan.filter_location.note_to_write.empty())
         statements.set_note(plan.filter_location.note_name, plan.filter_location.note_to_write);
+      if (!served && !is_message_table(plan.model) && !first_rules.of_users_table.empty())
+        statements.add_note(plan.rules_note_name(statements.driver()), first_rules.of_users_table);
       source_table_entry(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
       if (log && !plan.filter_location.decision_message.empty())
         log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter_location.decision_message);
@@ -266,7 +273,9 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
 // Returns the same as a script, for `init --print-sql`. `if_there` ends each INSERT of a note, and says what happens if
 // the note exists.
 std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
-                                const std::optional<TableModel>& chosen, const std::function<Statements&()>& connect) {
+                                const std::optional<TableModel>& chosen, const FirstRules& first_rules,
+                                const std::function<Statements&()>& connect,
+                                const std::function<std::string(const std::string&)>& render) {
   const auto note = [&](const std::string& name, const std::string& value) {
     return "INSERT INTO waybill_note (name, value)\nVALUES ('" + name + "', " + value + ")" + std::string(if_there) +
            ";\n\n";
@@ -275,11 +284,21 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
     return note(source_table_entry(driver, model.delivery_table).name, "'" + model.table + "'");
   };
   const TableModel& message = *known_table("biz_message_event");
+  // The notes come first, since each tells a new table by the absence of a note that the rest of the script writes.
+  // Their JSON has braces, so they are not rendered.
+  std::string first_notes;
+  const std::string any_init = source_table_entry(driver, message.delivery_table).name;
+  for (const std::string table : {kOutboxName, kJobsName})
+    first_notes +=
+        first_note_sql(note_name_for(driver, table, notes::kRules), first_rules.of(table), any_init, table) +
+        first_note_sql(note_name_for(driver, table, notes::kFormerAttempts), former_attempts_note({}), any_init, table);
   std::string text(driver.text(kFunctionsScriptName));
   text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
           "\n\n" + served(message);
-  if (!chosen || chosen->table == message.table) return text;
+  if (!chosen || chosen->table == message.table) return first_notes + render(text);
   const DeliveryTablesPlan plan(connect(), *chosen);
+  first_notes += first_note_sql(plan.rules_note_name(driver), first_rules.of_users_table,
+                                source_table_entry(driver, plan.model.delivery_table).name, {});
   text += plan.script + "\n\n";
   if (plan.copies)
     for (const std::string& statement : plan.copies->creation_script()) text += statement + ";\n\n";
@@ -291,7 +310,7 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
   if (plan.copies)
     text += note(plan.copies->field_map_entry_name(),
                  driver.dialect->text_from_hex(hex_digits_of(plan.copies->field_map_entry_text())));
-  return text;
+  return first_notes + render(text);
 }
 
 }  // namespace waybill::backends

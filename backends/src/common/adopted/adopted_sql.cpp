@@ -122,8 +122,9 @@ std::string AdoptedTable::source_field_sql(std::string_view name) const {
   if (is_integer_field(name)) {
     const std::string fallback = constant != model_.constants.end() ? constant->second
                                  : name == "event_version"          ? "1"
-                                 : name == "max_retry_count"        ? "5"
-                                                                    : "0";
+                                 : name == "max_retry_count"
+                                     ? (theirs != nullptr ? "5" : std::to_string(kDefaultAttempts))
+                                     : "0";
     return theirs == nullptr ? fallback : as_int(*theirs, fallback);
   }
   if (constant != model_.constants.end()) {
@@ -278,11 +279,11 @@ std::string AdoptedTable::write_back_assignments_sql() const {
       value = "COALESCE(" + value + ", " + (is_time_field(name) ? aliased_column_sql(name) : "''") + ")";
     all.push_back(alias + dialect_->quoted(theirs.name) + " = " + value);
   }
-  // A retry policy may have raised the limit, and the application's queries compare the count with it.
-  if (const std::string limit = "max_retry_count"; maps_field(limit) && !default_attempts(model_).empty())
-    all.push_back(alias + dialect_->quoted(mapped_column(limit).name) + " = CASE WHEN d.max_retry_count > " +
-                  aliased_column_sql(limit) + " AND d.publish_status = 3 THEN d.max_retry_count ELSE " +
-                  aliased_column_sql(limit) + " END");
+  // A retry policy may have replaced the limit, and the application's queries compare the count with it.
+  if (const std::string limit = "max_retry_count"; maps_field(limit) && !has_own_attempt_limit(model_))
+    all.push_back(alias + dialect_->quoted(mapped_column(limit).name) +
+                  " = CASE WHEN d.publish_status = 3 THEN d.max_retry_count ELSE " + aliased_column_sql(limit) +
+                  " END");
   return list_of(all);
 }
 

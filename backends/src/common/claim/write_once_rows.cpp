@@ -115,12 +115,13 @@ bool is_claim_allowed(Statements& statements, const ClaimRequest& request) {
 }
 
 // The query's columns are the id, the aggregate's type and id, and a due time. It returns rows of three kinds: one with
-// a time gives the first due time of retries or of scheduled events, one with an aggregate is an unfinished event that
-// blocks that aggregate, and one with only an id is a new event.
+// an aggregate is an unfinished event that blocks that aggregate, from its time on if it has one. One with only a time
+// gives the first due time of retries or of scheduled events, and one with only an id is a new event.
 NewEvents read_new_events(Statement& list, const NewEventsRequest& request) {
   NewEvents found;
   for (const Query row(list.streamed()); row->next();) {
-    if (const std::optional<Timestamp> due = row->optional_time(3)) {
+    const std::optional<Timestamp> due = row->optional_time(3);
+    if (due && row->is_null(1)) {
       found.first_due = std::min(found.first_due.value_or(*due), *due);
       continue;
     }
@@ -129,7 +130,7 @@ NewEvents read_new_events(Statement& list, const NewEventsRequest& request) {
     if (row->is_null(1))
       found.ids.push_back(row->integer(0));
     else
-      found.blockers.push_back({row->integer(0), std::string(row->text(1)), std::string(row->text(2))});
+      found.blockers.push_back({row->integer(0), std::string(row->text(1)), std::string(row->text(2)), due});
   }
   if (!std::is_sorted(found.ids.begin(), found.ids.end())) std::sort(found.ids.begin(), found.ids.end());
   found.incomplete = found.incomplete || found.blockers.size() > request.most_blockers;

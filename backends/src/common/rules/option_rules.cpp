@@ -2,8 +2,8 @@
 // Settings such as `max_events` can be given in both places, and all processes must agree on them.
 //
 // An option is "requested" if the URL names it or its value is not the default. Only `init` turns requested options
-// into rules. Each rule records its origin: the `url` of an `init` without a preset, a `preset`, an `init` with a
-// preset, or a `command` such as `waybill rules`.
+// into rules. Each rule records its origin: the `url` of an `init` on a store without a preset, a `preset`, an `init`
+// on a store with one, or a `command` such as `waybill rules`.
 
 #include "common/rules/option_rules.hpp"
 
@@ -48,32 +48,51 @@ RuleValues OptionRules::requested_values_under(const StoreRules& rules) const {
   RuleValues requested = requested_options_;
   if (!requested.contains("max_events") && !requested.contains("max_bytes")) return requested;
   for (const std::string_view name : kLimitRules)
-    if (const Rule* rule = rules.find(name); rule != nullptr && rule->origin == Rule::Origin::url)
+    if (const Rule* rule = rules.find(name);
+        rule != nullptr && (rule->origin == Rule::Origin::url || (is_init_ && rule->origin == Rule::Origin::init)))
       requested.insert(*url_values_.find(name));
   return requested;
 }
 
-// Returns the rules with what an `init` has requested. An option may replace a rule that came from a URL, and if this
-// `init` names a preset, any rule but one from a command. A store with a preset records all requested options. One
-// without records only those whose rules are of the binding kind, and there the default value removes the rule.
-StoreRules OptionRules::rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const {
-  if (!is_init_) return rules;
-  const bool has_preset = !preset_.empty() || rules.find("preset") != nullptr;
+// An option of `init` replaces any rule but one from a command. A store with a preset records all requested options.
+// One without records only those whose rules are of the binding kind, and there the default value removes the rule.
+RuleValues OptionRules::changes_by_init(const StoreRules& rules, bool has_preset, const StoreTraits& traits) const {
   RuleValues changes;
-  if (!preset_.empty()) changes.emplace("preset", preset_);
   for (const auto& [name, value] : requested_values_under(rules)) {
     const RuleSpec& spec = *detail::find_rule_spec(name);
     const Rule* known = rules.find(name);
-    const bool may_replace = known == nullptr || known->origin == Rule::Origin::url ||
-                             (!preset_.empty() && known->origin != Rule::Origin::command);
     // Waybill's own table on MySQL records its zone when it moves there, and on other databases it needs none.
     const bool is_kept =
         has_preset || (spec.force == RuleSpec::Force::binding && (name != "time_zone" || traits.has_existing_table));
-    if (may_replace && is_kept && fits_rule(spec, value))
+    if ((known == nullptr || known->origin != Rule::Origin::command) && is_kept && fits_rule(spec, value))
       changes.emplace(name, !has_preset && value == spec.by_default ? "" : value);
   }
+  return changes;
+}
+
+StoreRules OptionRules::rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const {
+  if (!is_init_) return rules;
+  const bool has_preset = !preset_.empty() || rules.find("preset") != nullptr;
+  RuleValues changes = changes_by_init(rules, has_preset, traits);
+  if (!preset_.empty()) changes.emplace("preset", preset_);
   rules.change(changes, {.origin = has_preset ? Rule::Origin::init : Rule::Origin::url, .since = now}, traits);
   return rules;
+}
+
+// Each table gets the preset. The URL's other options are about the table that it names.
+FirstRules OptionRules::first_rules(const std::string& file, Timestamp now) const {
+  const std::string preset = preset_.empty() ? "production" : preset_;
+  const auto of = [&](const std::optional<TableModel>& table) {
+    const StoreTraits traits{.file = file,
+                             .has_existing_table = table.has_value(),
+                             .has_own_attempt_limit = table && has_own_attempt_limit(*table)};
+    RuleValues changes = table == table_ ? changes_by_init({}, true, traits) : RuleValues{};
+    changes.emplace("preset", preset);
+    StoreRules rules;
+    rules.change(changes, {.origin = Rule::Origin::init, .since = now}, traits);
+    return rules.to_note();
+  };
+  return {preset, of(std::nullopt), of(*known_table(kJobsName)), table_ ? of(table_) : ""};
 }
 
 // Reads the rules, and stores the changes of an `init` with a compare-and-swap, which is repeated if another process
@@ -91,7 +110,7 @@ std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits
     const StoreRules rules = rules_after_opening(stored, traits, is_init_ ? now() : Timestamp{});
     if (rules == stored) return rules;
     if (!store.replace_note(notes::kRules, note.value_or(""), rules.to_note())) continue;
-    // A store's first rules are what the caller has just asked for, so they are not logged as changes.
+    // The first rules of an older store are what the caller has just asked for, so they are not logged as changes.
     for (const std::string& change : rule_changes(stored, rules))
       if (log_ && !stored.all().empty()) log_(LogLevel::warning, "changed the store's rule " + change);
     return rules;

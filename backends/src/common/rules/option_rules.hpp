@@ -4,6 +4,7 @@
 // applies the rules, so that all processes agree on them.
 
 #include "common/open_store.hpp"
+#include "common/schema/first_notes.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/rules.hpp"
 
@@ -18,6 +19,7 @@ class OptionRules {
   OptionRules(const Options& options, RuleValues own, const RuleValues& defaults, std::string place)
       : url_values_(std::move(own)),
         preset_(options.preset),
+        table_(options.table),
         is_init_(options.mode == OpenMode::create),
         log_(options.log),
         log_dedup_prefix_(std::move(place)) {
@@ -29,6 +31,8 @@ class OptionRules {
                                                const std::function<Timestamp()>& now) const;
   /// Returns the rules as this opening leaves them: only an `init` changes any. Throws ConfigError.
   [[nodiscard]] StoreRules rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const;
+  /// Returns the rules for the tables that an `init` with these options creates. `file` is that of a SQLite store.
+  [[nodiscard]] FirstRules first_rules(const std::string& file, Timestamp now) const;
   /// Returns the value to go by for each option.
   [[nodiscard]] RuleValues values_by(const StoreRules& rules) const { return resolve(rules, {}); }
   /// Logs where this opening asks for something other than the rules say.
@@ -37,23 +41,27 @@ class OptionRules {
  private:
   void collect_requested_options(const RuleValues& defaults, const std::vector<std::string>& named);
   [[nodiscard]] RuleValues requested_values_under(const StoreRules& rules) const;
+  [[nodiscard]] RuleValues changes_by_init(const StoreRules& rules, bool has_preset, const StoreTraits& traits) const;
   [[nodiscard]] RuleValues resolve(const StoreRules& rules, const LogSink& log) const;
 
   RuleValues url_values_;
   RuleValues requested_options_{};  ///< The options that were named, or differ from their defaults.
   std::string preset_;
+  std::optional<TableModel> table_;
   bool is_init_;
   LogSink log_;
   std::string log_dedup_prefix_;
 };
 
+template <class Options>
+[[nodiscard]] OptionRules server_option_rules(const Options& options, const std::string& place = {}) {
+  return {options, {{"time_zone", options.time_zone}}, {{"time_zone", ""}}, place};
+}
+
 /// Applies the rules of a store on a server. Returns true if its connection must be made anew, for another zone.
 template <class Store, class Options>
 bool apply_server_rules(Store& store, Options& options, const std::string& place) {
-  const auto values_of = [](const Options& one) {
-    return RuleValues{{"time_zone", one.time_zone}, {"indexes", one.full_indexes ? "full" : "lean"}};
-  };
-  const OptionRules asked(options, values_of(options), values_of(Options{}), place);
+  const OptionRules asked = server_option_rules(options, place);
   const std::optional<StoreRules> rules = asked.read(store, store.traits(), [&] { return store.now(); });
   if (!rules) return false;
   asked.log_differences(*rules);

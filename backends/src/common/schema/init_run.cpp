@@ -13,6 +13,7 @@
 #include "common/schema/archive_columns.hpp"
 #include "common/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
 
@@ -69,8 +70,8 @@ std::string problems_of(const ColumnDrift& column) { return list_of(column.probl
 
 }  // namespace
 
-InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* lines)
-    : real_statements_(statements), log_(std::move(log)), dry_run_plan_(lines) {
+InitRun::InitRun(Statements& statements, LogSink log, FirstRules first_rules, std::vector<std::string>* plan)
+    : real_statements_(statements), log_(std::move(log)), first_rules_(std::move(first_rules)), dry_run_plan_(plan) {
   if (dry_run_plan_ == nullptr) return;
   Driver driver = real_statements_.driver();
   driver.prepare = [this](const std::string& sql) { return prepare_for_dry_run(real_statements_.driver(), sql); };
@@ -103,7 +104,7 @@ std::vector<MissingPart> InitRun::schema_objects_to_create(std::vector<MissingPa
 void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
                                   const std::function<void(const std::function<void()>&)>& at_once) {
   const auto to_make = [&](const std::string& script) { return schema_objects_to_create(missing_of(script)); };
-  create_delivery_tables(statements(), chosen, log_, to_make, at_once, [&] {
+  create_delivery_tables(statements(), chosen, first_rules_, log_, to_make, at_once, [&] {
     // The jobs' delivery table can't be worked out while the jobs table is only planned.
     if (!planned_tables_.contains(kJobsName)) return false;
     add_to_plan("create table " + known_table(kJobsName)->delivery_table);
@@ -192,10 +193,39 @@ void InitRun::extend_archive(const std::string& table, const DriftCheckRules& ru
   }
 }
 
+std::vector<std::string> InitRun::new_event_tables(std::size_t found, const DriftCheckRules& rules) {
+  std::vector<std::string> tables;
+  if (found != 0 && found >= real_statements_.driver().least_whole_version) return tables;
+  for (const std::string table : {kOutboxName, kJobsName})
+    if (!has_table(statements(), table) ||
+        (found != 0 && !is_application_owned(statements(), rules, table) && !highest_event_id(statements(), table)))
+      tables.push_back(table);
+  return tables;
+}
+
+void InitRun::update_default_attempts(const DriftCheckRules& rules,
+                                      const std::function<void(const std::string&)>& set_default) {
+  for (const std::string table : {kOutboxName, kJobsName})
+    tolerating({ErrorCode::denied, ErrorCode::busy}, [&] {
+      const auto note =
+          notes::kFormerAttempts.with_name(note_name_for(statements().driver(), table, notes::kFormerAttempts));
+      if (note.exists(statements())) return;
+      const TableShape shape = rules.read(statements(), table);
+      const ColumnShape* limit = shape.column("max_retry_count");
+      if (limit == nullptr || is_application_owned(statements(), rules, shape)) return;
+      // Any other default is the user's choice.
+      if (are_equivalent_expressions(limit->default_value, former_default_attempts_of(table)))
+        change("change", "the default of max_retry_count in " + table + " to " + std::to_string(kDefaultAttempts),
+               [&] { set_default(table); });
+      note.add(statements(), former_attempts_note(highest_event_id(statements(), table)));
+    });
+}
+
 // `found` is the database's schema version, or 0 if it has none. What is missing is listed before and after the
 // migrations: the difference is logged as their work, and the rest is created here.
 void InitRun::bring_up_to_date(std::size_t found, const DialectSteps& steps) {
   const std::size_t newest = real_statements_.driver().migrations;
+  const std::vector<std::string> new_tables = new_event_tables(found, steps.rules);
   if (found == 0) convert_existing_outbox(steps);
   const std::vector<MissingPart> before = found == newest ? std::vector<MissingPart>{} : steps.missing();
   if (dry_run_plan_ == nullptr)
@@ -203,6 +233,12 @@ void InitRun::bring_up_to_date(std::size_t found, const DialectSteps& steps) {
   else if (found != newest)
     add_to_plan(found == 0 ? "create table waybill_schema"
                            : "migrate from schema version " + std::to_string(found) + " to " + std::to_string(newest));
+  for (const std::string& table : new_tables) {
+    if (first_rules_.of(table).empty()) continue;
+    statements().add_note(note_name_for(statements().driver(), table, notes::kRules), first_rules_.of(table));
+    if (dry_run_plan_ != nullptr && table == kOutboxName)
+      add_to_plan("store the rules of the preset " + first_rules_.preset);
+  }
   for (const char* table : {kOutboxName, kJobsName})
     for (TableDrift& drift : drift_of(statements(), steps.rules, table)) mend(std::move(drift), steps);
   // The tables of a fresh store are not worth logging.

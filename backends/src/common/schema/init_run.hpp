@@ -4,6 +4,7 @@
 #include <set>
 
 #include "common/schema/drift.hpp"
+#include "common/schema/first_notes.hpp"
 #include "common/schema/schema.hpp"
 
 namespace waybill::backends {
@@ -23,7 +24,7 @@ class InitRun {
   };
 
   /// A non-null `plan` makes this a dry run, and receives one line for each change.
-  InitRun(Statements& statements, LogSink log, std::vector<std::string>* plan);
+  InitRun(Statements& statements, LogSink log, FirstRules first_rules, std::vector<std::string>* plan);
   InitRun(const InitRun&) = delete;
   InitRun& operator=(const InitRun&) = delete;
 
@@ -36,6 +37,11 @@ class InitRun {
   /// Calls create_delivery_tables() as a part of this run, after bring_up_to_date().
   void add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
                            const std::function<void(const std::function<void()>&)>& at_once);
+  /// Makes 40 the default of `max_retry_count` in Waybill's tables of events, and notes which rows are older than that.
+  /// `set_default` alters a table. It may throw `denied` or `busy`, which leaves the change to a later run: the store
+  /// works without it, and programs run `init` at each start, with their own rights and beside their writers.
+  void update_default_attempts(const DriftCheckRules& rules,
+                               const std::function<void(const std::string&)>& set_default);
   /// Runs `work`, except in a dry run, and reports it. `verb` must form its past tense by adding a `d`.
   void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
 
@@ -44,6 +50,8 @@ class InitRun {
   void add_to_plan(std::string line);
   /// Returns the parts to make. A dry run remembers the new tables among them, and does not list their indexes.
   [[nodiscard]] std::vector<MissingPart> schema_objects_to_create(std::vector<MissingPart> missing);
+  /// Returns those of Waybill's tables of events that this run is about to create, or to finish creating.
+  [[nodiscard]] std::vector<std::string> new_event_tables(std::size_t found, const DriftCheckRules& rules);
   void convert_existing_outbox(const DialectSteps& steps);
   void mend(TableDrift drift, const DialectSteps& steps);
   /// Gives the table's archive the columns that the application has added to the table.
@@ -51,6 +59,7 @@ class InitRun {
 
   Statements& real_statements_;
   LogSink log_;
+  FirstRules first_rules_;
   std::vector<std::string>* dry_run_plan_;
   std::optional<Statements> dry_run_statements_;
   std::set<std::string> planned_tables_;

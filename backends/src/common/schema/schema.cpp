@@ -29,8 +29,7 @@ void require_current(Statements& statements, const std::string& where) {
   const std::size_t newest = statements.driver().migrations;
   if (found == newest) return;
   if (found == 0)
-    throw StorageError(ErrorCode::schema,
-                       where + " has no waybill tables; create them with `waybill init --preset production`",
+    throw StorageError(ErrorCode::schema, where + " has no waybill tables; create them with `waybill init`",
                        SchemaFault::new_store);
   throw StorageError(
       ErrorCode::schema,

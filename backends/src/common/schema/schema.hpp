@@ -1,6 +1,7 @@
 #pragma once
 // Schema versions, and the tables and indexes that a database lacks.
 
+#include "common/schema/first_notes.hpp"
 #include "common/statements.hpp"
 #include "waybill/table_model.hpp"
 #include "waybill/telemetry.hpp"
@@ -49,14 +50,15 @@ using FindMissingObjects = std::function<std::vector<MissingPart>(const std::str
 /// logs the parts that an existing table had lost. Throws StorageError `schema` if `chosen` does not fit its table, or
 /// its delivery table serves another table. If the job queue's delivery table can't be created, that is only a warning,
 /// which is left out if `excuses_jobs` returns true.
-void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
-                            const FindMissingObjects& missing_of,
+void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen,
+                            const FirstRules& first_rules, const LogSink& log, const FindMissingObjects& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once,
                             const std::function<bool()>& excuses_jobs = {});
 /// Returns the script for `init --print-sql`. The INSERT of each table's note ends with `if_there`. `connect` is only
-/// called if a user's table has to be inspected.
+/// called if a user's table has to be inspected. `render` fills in the dialect's placeholders.
 [[nodiscard]] std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
-                                              const std::optional<TableModel>& chosen,
-                                              const std::function<Statements&()>& connect);
+                                              const std::optional<TableModel>& chosen, const FirstRules& first_rules,
+                                              const std::function<Statements&()>& connect,
+                                              const std::function<std::string(const std::string&)>& render);
 
 }  // namespace waybill::backends

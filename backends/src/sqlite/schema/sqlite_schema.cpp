@@ -14,6 +14,7 @@
 #include "common/schema/table_maker.hpp"
 #include "sqlite/schema/sqlite_own_tables.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
+#include "sqlite/sqlite_rules.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -101,6 +102,8 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
                         .missing = [&] { return missing_parts_or_name_clash(statements, script); },
                         .migrate = [&](std::size_t from) { run_migrations(statements, from); },
                         .mend = [&](const backends::TableDrift& drift) { repair_table_drift(statements, drift); }});
+  run.update_default_attempts(drift_check_rules(),
+                              [&](const std::string& table) { set_default_attempts(statements, table); });
 }
 
 /// `at_once` runs the work that it is given in one transaction, or directly when only a plan is made.
@@ -113,8 +116,9 @@ void run_init(backends::InitRun& run, const SqliteOptions& options,
 
 }  // namespace
 
-void create_tables(SqliteOptions options) {
+void create_tables(SqliteOptions options, const backends::FirstRules& first_rules) {
   options.mode = OpenMode::create;
+  if (!first_rules.preset.empty()) options.durability = Durability::full;  // Rules must outlast a power cut.
   Connection connection(options);
   // Rebuilding a table drops the old one, which must not cascade to the rows that refer to it.
   connection.statements().driver().execute("PRAGMA foreign_keys = OFF", "migrate");
@@ -125,7 +129,7 @@ void create_tables(SqliteOptions options) {
       if (options.log) options.log(level, line);
   };
   const LogSink keep = [&](LogLevel level, std::string_view line) { lines.emplace_back(level, line); };
-  backends::InitRun run(connection.statements(), keep, nullptr);
+  backends::InitRun run(connection.statements(), keep, first_rules, nullptr);
   run_init(run, options, [&](const std::function<void()>& work) {
     say();
     WriteTransaction transaction(connection);
@@ -174,7 +178,9 @@ std::string sqlite_schema_sql(const SqliteOptions& options) {
   }
   std::optional<sqlite::Connection> connection;
   const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
-  text += backends::delivery_tables_sql(sqlite::driver_of(nullptr), "", options.table, connect);
+  text += backends::delivery_tables_sql(sqlite::driver_of(nullptr), "", options.table,
+                                        sqlite::option_rules(options).first_rules(options.path, {}), connect,
+                                        std::identity{});
   text += std::string(sql::sqlite::create_subscription_tables) + "\n\n";
   if (options.full_indexes) text += std::string(sql::sqlite::full_indexes) + "\n\n";
   // Last, since SQLite refuses it at the beginning of a transaction, but ignores it in one that has written.
@@ -194,7 +200,8 @@ std::vector<std::string> sqlite_init_plan(const SqliteOptions& options) {
   if (plan.empty() && !connection.is_immutable() &&
       first_text(connection.statements().get("PRAGMA journal_mode")) != "wal")
     plan.emplace_back("change the journal mode to WAL");
-  backends::InitRun run(connection.statements(), options.log, &plan);
+  backends::InitRun run(connection.statements(), options.log,
+                        sqlite::option_rules(options).first_rules(options.path, {}), &plan);
   sqlite::run_init(run, reading, [](const std::function<void()>& work) { work(); });
   return plan;
 }

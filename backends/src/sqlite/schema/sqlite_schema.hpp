@@ -1,6 +1,7 @@
 #pragma once
 // Creates and migrates Waybill's tables in a SQLite file, and finds the tables and indexes that a file lacks.
 
+#include "common/schema/first_notes.hpp"
 #include "common/table.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
@@ -9,7 +10,7 @@ namespace waybill::sqlite {
 /// In one transaction, runs the pending migrations, recreates lost tables and indexes, and repairs tables that other
 /// tools have altered. Then creates the delivery tables. Idempotent. Throws StorageError `schema` if the file has a
 /// newer schema version than this build knows.
-void create_tables(SqliteOptions options);
+void create_tables(SqliteOptions options, const backends::FirstRules& first_rules = {});
 /// Returns the tables and indexes that this table needs and the store lacks.
 [[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);
 /// Returns what the file lacks of everything that a plain `init` creates, in the order of creation.

@@ -6,6 +6,7 @@
 
 #include "sqlite/schema/sqlite_shape.hpp"
 
+#include "common/schema/first_notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {
@@ -129,6 +130,22 @@ void add_inbox_default(Statements& statements) {
   const std::string columns = "consumer, event_no, consume_time";
   rebuild_table(statements, kInboxName, with_inbox_default(create_statements_of(statements, kInboxName).front()),
                 columns, columns);
+}
+
+// A rebuild would copy all events, for which a device may have no room. SQLite's manual has this procedure for a change
+// of a default: https://www.sqlite.org/lang_altertable.html#otheralter
+void set_default_attempts(Statements& statements, const std::string& table) {
+  const TableShape shape = read_table_shape(statements, table);
+  const ColumnShape& column = *shape.column("max_retry_count");
+  const std::string definition = backends::replaced_everywhere(
+      column.definition, backends::former_default_attempts_of(table), std::to_string(kDefaultAttempts));
+  const std::string create =
+      backends::replaced_everywhere(create_statements_of(statements, table).front(), column.definition, definition);
+  statements.driver().execute(
+      "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = " + backends::enclosed(create, '\'') +
+          " WHERE type = 'table' AND name = '" + table + "'; PRAGMA schema_version = " +
+          std::to_string(statements.integer("PRAGMA schema_version") + 1) + "; PRAGMA writable_schema = RESET",
+      "change a default of " + table);
 }
 
 std::string current_schema() {

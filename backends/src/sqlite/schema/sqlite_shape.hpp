@@ -13,6 +13,9 @@ namespace waybill::sqlite {
 [[nodiscard]] bool lacks_inbox_default(Statements& statements);
 /// Rebuilds the inbox with that default. Call it in a transaction.
 void add_inbox_default(Statements& statements);
+/// Makes kDefaultAttempts the default of `max_retry_count` in a table that has the former one. Call it in a
+/// transaction.
+void set_default_attempts(Statements& statements, const std::string& table);
 /// Returns all migrations as one script.
 [[nodiscard]] std::string current_schema();
 

@@ -116,10 +116,20 @@ class Selection {
     endpoints_.ask_for_retries(event.publish_status == Status::failed);
     if (!accepts(request_.routes, event.publish_channel, event.topic) || !endpoints_.allows(event)) return false;
     if (request_.ordering == Ordering::aggregate && head_of(table_.unsettled_beside(id)) != id) return false;
+    if (request_.ordering == Ordering::aggregate && was_overtaken(event)) return false;
     endpoints_.take();
     budget_.take(table_.bytes_of(event));
     taken_.insert(id);
     return true;
+  }
+
+  /// Returns whether the event had a time to wait for, and a later one of its aggregate is being delivered meanwhile.
+  bool was_overtaken(const Event& event) {
+    if (event.publish_status != Status::pending || !event.next_retry_time) return false;
+    if (is_delivered_unclaimed(request_, event.aggregate_type, event.aggregate_id)) return true;
+    if (!last_leased_) last_leased_ = table_.last_leased_by_aggregate();
+    const auto leased = last_leased_->find(&table_.unsettled_beside(event.id));
+    return leased != last_leased_->end() && leased->second > event.id;
   }
 
   /// The first unsettled event of the aggregate that is neither in this claim nor a dead one to be passed. Within a
@@ -143,6 +153,7 @@ class Selection {
   bool lending_{false};
   IdSet taken_;
   std::unordered_map<const IdSet*, IdIterator> heads_;
+  std::optional<std::unordered_map<const IdSet*, std::int64_t>> last_leased_;
 };
 
 }  // namespace waybill

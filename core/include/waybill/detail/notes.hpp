@@ -85,6 +85,9 @@ inline constexpr Note<std::string> kSubscriptions{kSubscriptionsNote};
 /// JSON (StoreRules::to_note()), by `init` and `rules`. Lost: each process goes by its own flags.
 inline constexpr Note<StoreRules> kRules{"rules", StoreRules::from_note,
                                          [](const auto& rules) { return rules.to_note(); }};
+/// The highest id at the time when the default of `max_retry_count` became 40, or "none", by `init`. See
+/// FormerDefaultAttempts. Lost: an event that asks for 5 attempts gets those of the retry policy.
+inline constexpr Note<std::string> kFormerAttempts{"former attempts"};
 /// The store's name, by `init` or the first relay that needs it. Lost: a receiver takes repetitions for new events.
 inline constexpr Note<std::string> kOrigin{kOriginNote};
 /// "yes", by a log's source, in a store that it fills anew at each start. Lost: a broker takes the repetitions after a

@@ -10,13 +10,15 @@
 
 namespace waybill::detail {
 
-/// Returns nullptr for an unknown name, which may have any letter case, and `-` or `_`.
+/// A rule's name may have any letter case, and `-` or `_`.
+[[nodiscard]] bool is_same_rule_name(std::string_view one, std::string_view other);
+/// Returns nullptr for an unknown name.
 [[nodiscard]] const RuleSpec* find_rule_spec(std::string_view name);
 /// Returns the one spelling in which a value is stored and compared. Throws ConfigError.
 [[nodiscard]] std::string canonical_value(const RuleSpec& spec, std::string_view text);
 
-/// Returns the preset that messages recommend for a store, which depends on whether it has the profile `device`.
-[[nodiscard]] inline std::string recommended_preset(bool is_device) { return is_device ? "device" : "production"; }
+/// Returns a warning for each retired rule whose stored value is not what Waybill does.
+[[nodiscard]] std::vector<Finding> retired_rule_findings(const StoreRules& rules);
 
 /// Returns a size as parse_bytes() reads it, in the largest unit that is exact.
 [[nodiscard]] std::string exact_size(std::uint64_t bytes);

@@ -29,11 +29,26 @@ struct ClaimRestriction {
   /// the result is false. The entry can't change until the claim has ended.
   std::string note{};
   std::function<bool(std::string_view)> allows{};
+  /// With the scope `timed`, it says whether an event of the aggregate with this type and id is being delivered.
+  std::function<bool(std::string_view, std::string_view)> is_in_flight{};
 };
 
 [[nodiscard]] inline ClaimRestriction::Scope scope_of(const ClaimRequest& request) noexcept {
   return request.restriction != nullptr ? request.restriction->scope : ClaimRestriction::Scope::all;
 }
+
+/// Returns whether an event of the aggregate is being delivered without a claim, which its row does not show.
+[[nodiscard]] inline bool is_delivered_unclaimed(const ClaimRequest& request, std::string_view aggregate_type,
+                                                 std::string_view aggregate_id) {
+  return request.restriction != nullptr && request.restriction->is_in_flight &&
+         request.restriction->is_in_flight(aggregate_type, aggregate_id);
+}
+
+/// No index tells a scheduled event from another pending one with a future time, which holds its aggregate. So where
+/// scheduled events are too many to read, a SQL store looks for the others only this far ahead. That finds them,
+/// because a relay records a longer wait as a failure, and a writer's clock is not so far off. The SQL has it as
+/// {horizon}.
+inline constexpr Duration kHoldHorizon = std::chrono::minutes{10};
 
 /// A new event is pending and has no due time.
 [[nodiscard]] inline bool is_new_event(const Event& event) noexcept {
@@ -60,6 +75,7 @@ struct Blocker {
   std::int64_t id{0};
   std::string aggregate_type{};
   std::string aggregate_id{};
+  std::optional<Timestamp> scheduled_for{};  ///< A scheduled event blocks only from its time on.
 };
 
 struct NewEvents {

@@ -15,11 +15,11 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     publish_channel VARCHAR(32) COLLATE utf8mb4_0900_bin NOT NULL,
     topic VARCHAR(128) COLLATE utf8mb4_0900_bin DEFAULT NULL,
     routing_key VARCHAR(128) DEFAULT NULL,
-    event_payload JSON NOT NULL,
-    event_headers JSON DEFAULT NULL,
+    event_payload LONGTEXT NOT NULL,
+    event_headers LONGTEXT DEFAULT NULL,
     publish_status TINYINT NOT NULL DEFAULT 0,
     retry_count INT NOT NULL DEFAULT 0,
-    max_retry_count INT NOT NULL DEFAULT 5,
+    max_retry_count INT NOT NULL DEFAULT 40,
     next_retry_time DATETIME(6) DEFAULT NULL,
     locked_by VARCHAR(128) COLLATE utf8mb4_0900_bin DEFAULT NULL,
     lock_until DATETIME(6) DEFAULT NULL,
@@ -34,7 +34,7 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     update_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)) ON UPDATE CURRENT_TIMESTAMP(6),
     PRIMARY KEY (id),
     UNIQUE KEY uk_event_no (event_no),
-    KEY idx_status_retry_time (publish_status, next_retry_time, retry_count),
+    KEY idx_status_retry_time (publish_status, next_retry_time),
     KEY idx_aggregate (aggregate_type, aggregate_id, publish_status)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_ai_ci;
 
@@ -52,8 +52,8 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event_archive (
     publish_channel VARCHAR(32) COLLATE utf8mb4_0900_bin NOT NULL,
     topic VARCHAR(128) COLLATE utf8mb4_0900_bin DEFAULT NULL,
     routing_key VARCHAR(128) DEFAULT NULL,
-    event_payload JSON NOT NULL,
-    event_headers JSON DEFAULT NULL,
+    event_payload LONGTEXT NOT NULL,
+    event_headers LONGTEXT DEFAULT NULL,
     publish_status TINYINT NOT NULL,
     retry_count INT NOT NULL,
     max_retry_count INT NOT NULL,
@@ -131,10 +131,10 @@ CREATE TABLE IF NOT EXISTS biz_message_event (
     biz_type VARCHAR(64) COLLATE utf8mb4_0900_bin NOT NULL,
     biz_id VARCHAR(64) COLLATE utf8mb4_0900_bin NOT NULL,
     event_source VARCHAR(64) NOT NULL,
-    event_payload JSON NOT NULL,
+    event_payload LONGTEXT NOT NULL,
     event_status TINYINT NOT NULL DEFAULT 0,
     retry_count INT NOT NULL DEFAULT 0,
-    max_retry_count INT NOT NULL DEFAULT 3,
+    max_retry_count INT NOT NULL DEFAULT 40,
     next_retry_time DATETIME(6) DEFAULT NULL,
     last_handle_time DATETIME(6) DEFAULT NULL,
     success_time DATETIME(6) DEFAULT NULL,
@@ -164,7 +164,7 @@ CREATE TABLE IF NOT EXISTS biz_message_event_archive (
     biz_type VARCHAR(64) COLLATE utf8mb4_0900_bin NOT NULL,
     biz_id VARCHAR(64) COLLATE utf8mb4_0900_bin NOT NULL,
     event_source VARCHAR(64) NOT NULL,
-    event_payload JSON NOT NULL,
+    event_payload LONGTEXT NOT NULL,
     event_status TINYINT NOT NULL,
     retry_count INT NOT NULL,
     max_retry_count INT NOT NULL,
@@ -223,6 +223,30 @@ ALTER TABLE biz_outbox_event ADD KEY idx_deleted_create_time (deleted, create_ti
 
 INSERT IGNORE INTO waybill_schema (version, name)
 VALUES (9, '0009_deleted_time');
+
+INSERT INTO waybill_note (name, value)
+SELECT 'rules', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"},"write-once":{"origin":"preset","value":"yes"}}'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'former attempts', 'none'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'rules of biz_message_event', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"}}'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'former attempts of biz_message_event', 'none'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
 CREATE TABLE IF NOT EXISTS waybill_message_delivery (
     id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
@@ -301,11 +325,3 @@ CREATE TABLE IF NOT EXISTS waybill_subscription_held (
     KEY idx_held_aggregate (subscription, aggregate, dead, event_id),
     KEY idx_held_age (subscription, queued)
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_ai_ci;
-
-ALTER TABLE biz_outbox_event ADD KEY idx_status_lock_until (publish_status, lock_until);
-
-ALTER TABLE biz_outbox_event ADD KEY idx_event_type_create_time (event_type, create_time);
-
-ALTER TABLE biz_outbox_event ADD KEY idx_topic_create_time (topic, create_time);
-
-ALTER TABLE biz_outbox_event ADD KEY idx_trace_id (trace_id);

@@ -16,7 +16,7 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     event_headers json,
     publish_status smallint NOT NULL DEFAULT 0,
     retry_count integer NOT NULL DEFAULT 0,
-    max_retry_count integer NOT NULL DEFAULT 5,
+    max_retry_count integer NOT NULL DEFAULT 40,
     next_retry_time timestamptz,
     locked_by varchar(128) COLLATE "C",
     lock_until timestamptz,
@@ -101,7 +101,7 @@ CREATE TABLE IF NOT EXISTS biz_message_event (
     event_payload json NOT NULL,
     event_status smallint NOT NULL DEFAULT 0,
     retry_count integer NOT NULL DEFAULT 0,
-    max_retry_count integer NOT NULL DEFAULT 3,
+    max_retry_count integer NOT NULL DEFAULT 40,
     next_retry_time timestamptz,
     last_handle_time timestamptz,
     success_time timestamptz,
@@ -185,7 +185,7 @@ DO $create$
     event_no text, aggregate_type text, aggregate_id text, event_type text, event_payload json,
     event_source text DEFAULT 'waybill', publish_channel text DEFAULT 'MQ', topic text DEFAULT NULL,
     routing_key text DEFAULT NULL, event_headers json DEFAULT NULL, event_version integer DEFAULT 1,
-    next_retry_time timestamptz DEFAULT NULL, max_retry_count integer DEFAULT 5, trace_id text DEFAULT NULL,
+    next_retry_time timestamptz DEFAULT NULL, max_retry_count integer DEFAULT 40, trace_id text DEFAULT NULL,
     remark text DEFAULT NULL)
     RETURNS text LANGUAGE plpgsql SET enable_seqscan = off @definer AS $$
     #variable_conflict use_variable
@@ -273,6 +273,30 @@ CREATE INDEX IF NOT EXISTS idx_held_by_event ON waybill_subscription_held ((even
 
 INSERT INTO waybill_schema (version, name)
 VALUES (1, '0001_outbox'), (2, '0002_books'), (3, '0003_message'), (4, '0004_functions') ON CONFLICT DO NOTHING;
+
+INSERT INTO waybill_note (name, value)
+SELECT 'rules', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"},"write-once":{"origin":"preset","value":"yes"}}'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'former attempts', 'none'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'rules of biz_message_event', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"}}'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'former attempts of biz_message_event', 'none'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
 CREATE OR REPLACE FUNCTION waybill_utf8(bytes bytea) RETURNS text LANGUAGE plpgsql STABLE STRICT AS $body$
     BEGIN RETURN convert_from(bytes, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END $body$;

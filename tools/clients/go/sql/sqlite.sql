@@ -23,7 +23,7 @@ CREATE TABLE biz_outbox_event (
     event_headers     TEXT             CHECK (json_type(event_headers) = 'object'),
     publish_status    INTEGER NOT NULL DEFAULT 0 CHECK (publish_status BETWEEN 0 AND 4),
     retry_count       INTEGER NOT NULL DEFAULT 0,
-    max_retry_count   INTEGER NOT NULL DEFAULT 5,
+    max_retry_count   INTEGER NOT NULL DEFAULT 40,
     next_retry_time   INTEGER          CHECK (typeof(next_retry_time) IN ('integer', 'null')),
     locked_by         TEXT,
     lock_until        INTEGER          CHECK (typeof(lock_until) IN ('integer', 'null')),
@@ -151,7 +151,7 @@ CREATE TABLE IF NOT EXISTS biz_message_event (
     event_payload    TEXT    NOT NULL CHECK (json_valid(event_payload)),
     event_status     INTEGER NOT NULL DEFAULT 0 CHECK (event_status BETWEEN 0 AND 4),
     retry_count      INTEGER NOT NULL DEFAULT 0,
-    max_retry_count  INTEGER NOT NULL DEFAULT 3,
+    max_retry_count  INTEGER NOT NULL DEFAULT 40,
     next_retry_time  INTEGER          CHECK (typeof(next_retry_time) IN ('integer', 'null')),
     last_handle_time INTEGER,
     success_time     INTEGER,
@@ -239,6 +239,30 @@ CREATE INDEX IF NOT EXISTS idx_attempt_event ON waybill_attempt (event_id);
 
 INSERT INTO waybill_schema (version, name, applied)
 VALUES (8, '0008_attempt', unixepoch() * 1000000);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'rules', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"},"write-once":{"origin":"preset","value":"yes"}}'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'former attempts', 'none'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'rules of biz_message_event', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"}}'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'former attempts of biz_message_event', 'none'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
 CREATE TABLE IF NOT EXISTS waybill_message_delivery (
     id                INTEGER PRIMARY KEY AUTOINCREMENT,

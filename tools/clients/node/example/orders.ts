@@ -1,7 +1,7 @@
 // An order service, and a billing service that consumes its events. Each has a database of its own.
 //   npm install && npm run build
-//   waybill init --store sqlite:orders.db --preset production
-//   waybill init --store sqlite:billing.db --preset production
+//   waybill init --store sqlite:orders.db
+//   waybill init --store sqlite:billing.db
 //   node dist/orders.js pay 17 5990
 //   waybill relay --store sqlite:orders.db --to 'exec:node dist/orders.js bill' --drain
 import { json } from "node:stream/consumers";

@@ -62,7 +62,7 @@ function* warnOfRounding(rows: Row[], settings: Settings): Steps<void> {
   if (!isRounded) return;
   const warning = `${aboutEvent(row.event_no)}a number in it loses digits (further such events are not named): ` +
     "MySQL's JSON type rounds numbers to about 16 digits, except 64-bit integers; write longer ones as strings, or " +
-    "make biz_outbox_event.event_payload LONGTEXT (for new tables: payload=text in the URL)";
+    "make biz_outbox_event.event_payload LONGTEXT";
   process.emitWarning(warning, "WaybillWarning");
 }
 

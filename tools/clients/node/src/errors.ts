@@ -87,6 +87,6 @@ export function explained(error: unknown): unknown {
   const { code, message } = driverError(error);
   const isMissing = code === "1146" || code === "42P01" || /no such table: \S+$/.test(message);
   if (!isMissing || !/biz_outbox_event|biz_event_inbox|waybill_note/.test(message)) return error;
-  const advice = "create them with `waybill init --preset production`, or run schemaStatements() with that preset";
+  const advice = "create them with `waybill init`, or run the statements of schemaStatements()";
   return new WaybillError("no_tables", `this database has no waybill tables; ${advice}`, { cause: error });
 }

@@ -29,7 +29,10 @@ export interface NewEvent {
   /** The default is the id of the active OpenTelemetry trace. */
   traceId?: string | null | undefined;
   remark?: string | null | undefined;
-  /** `max_retry_count`: the failed attempts after which the event is dead. The default is 5. */
+  /**
+   * `max_retry_count`: the failed attempts after which the event is dead. The default, 40, leaves the number to the
+   * relay's retry policy.
+   */
   maxAttempts?: number | undefined;
   /** Delays delivery by this many milliseconds, on the database's clock. Excludes `notBefore`. */
   delayMs?: number | null | undefined;

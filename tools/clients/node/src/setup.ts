@@ -1,7 +1,10 @@
 import type { SqliteDatabase } from "./drivers";
 import { SCHEMAS } from "./sql.generated";
 
-/** Returns the statements that create the tables in a database that has none. Run them one by one, in order. */
+/**
+ * Returns the statements that create the tables in a database that has none. Run them one by one, in order. Naming the
+ * preset changes nothing.
+ */
 export function schemaStatements(
   database: "sqlite" | "mysql" | "mariadb" | "postgres",
   preset?: "production",
@@ -10,9 +13,11 @@ export function schemaStatements(
     throw new RangeError(`there is no schema for '${database}'; choose one of ${Object.keys(SCHEMAS).join(", ")}`);
   }
   // Array.map passes an index here.
-  const name = typeof preset === "string" ? preset : "none";
-  if (!Object.hasOwn(SCHEMAS[database], name)) throw new RangeError(`the preset must be 'production', not '${name}'`);
-  return [...SCHEMAS[database][name]];
+  const name: unknown = preset;
+  if (typeof name === "string" && name !== "production") {
+    throw new RangeError(`the preset must be 'production', not '${name}'`);
+  }
+  return [...SCHEMAS[database]];
 }
 
 /** Globs for the names of Waybill's tables, which a migration tool must leave alone. */

@@ -26,7 +26,7 @@ const COLUMNS = [
 ] as const satisfies readonly Column[];
 
 /** A column that has this value in all rows of a list needs no parameters, which are most of what a list costs. */
-const USUAL: Partial<Record<Column, string>> = { event_version: "1", publish_channel: "MQ", max_retry_count: "5" };
+const USUAL: Partial<Record<Column, string>> = { event_version: "1", publish_channel: "MQ", max_retry_count: "40" };
 
 /** Where the INSERT has a SELECT, one of these columns needs only one parameter if all rows of a list agree. */
 const OFTEN_SHARED = new Set<Column>(["aggregate_type", "event_type", "event_source", "publish_channel", "topic"]);

@@ -38,7 +38,7 @@ export function toRow(event: NewEvent, settings: Settings): Row {
       routing_key: text("routing_key", event.routingKey, 128),
       trace_id: text("trace_id", event.traceId, 128),
       remark: text("remark", event.remark, 500),
-      max_retry_count: int32("max_retry_count", event.maxAttempts ?? 5, 0),
+      max_retry_count: int32("max_retry_count", event.maxAttempts ?? 40, 0),
       next_retry_time: null,
       id: event.id == null ? null : eventId(event.id),
       event_payload: json("event_payload", event.data, settings.maxPayload),

@@ -82,7 +82,7 @@ class HandlerMap {
   std::map<std::string, Handler, std::less<>> handlers_;
 };
 
-/// A type without a handler is rejected, unless a store with the preset `production` keeps it for another instance.
+/// A type without a handler is rejected, but a HandlerRelay leaves such events to other instances.
 /// An exception is an outcome, never an end.
 [[nodiscard]] std::unique_ptr<ITransport> make_handler_transport(std::shared_ptr<const HandlerMap> handlers);
 [[nodiscard]] inline std::unique_ptr<ITransport> make_handler_transport(HandlerMap handlers) {

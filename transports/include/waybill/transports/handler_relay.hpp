@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -25,12 +26,12 @@ void warn_on_stderr(LogLevel level, std::string_view line);
 
 /// The defaults are those of `waybill relay`.
 struct HandlerRelayOptions {
-  std::string pattern{"*"};  ///< `[CHANNEL:]TOPIC-GLOB`. Other events are left to other relays.
-  Ordering ordering{Ordering::none};
-  DeadHead dead_head{DeadHead::block};
+  std::string pattern{"*"};             ///< `[CHANNEL:]TOPIC-GLOB`. Other events are left to other relays.
+  std::optional<Ordering> ordering{};   ///< By default as the store's rule says, or else by aggregate.
+  std::optional<DeadHead> dead_head{};  ///< By default as the store's rule says.
   RetryPolicy retry{};
   unsigned workers{1};     ///< The number of threads that call handlers, from 1.
-  std::size_t batch{100};  ///< The number of events that are claimed at a time, from 1.
+  std::size_t batch{100};  ///< The events that are claimed at a time, from 1. With 100, the store's rule decides.
   /// How long a crashed relay holds its events. It is extended while handlers run.
   Duration lease{std::chrono::seconds{30}};
   LogSink log{warn_on_stderr};              ///< It may be empty.
@@ -40,8 +41,8 @@ struct HandlerRelayOptions {
 /// Delivers a store's events to C++ functions, at least once. Thread-compatible.
 ///
 /// Handlers run on the relay's threads. One that returns has delivered its event; after an exception the event is tried
-/// again later; after RejectEvent it is dead. RetryLater and DependencyDown cost no attempt. With the preset
-/// `production`, an event whose type has no handler waits for an instance that has one, and otherwise it is dead.
+/// again later; after RejectEvent it is dead. RetryLater and DependencyDown cost no attempt. An event whose
+/// type has no handler waits for an instance that has one, except with the preset `device`, where it is dead.
 /// Like any relay it obeys `waybill pause`, and shows itself in `waybill who` and on the dashboard.
 class HandlerRelay {
  public:

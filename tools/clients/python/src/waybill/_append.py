@@ -21,7 +21,7 @@ Holders = dict[str, Row]
 _INSERTED = AppendResult(Status.INSERTED)
 _MYSQL = ("mysql", "mariadb")
 _ROUNDS, _BATCH_ROWS, _BATCH_CHARACTERS = 5, 1000, 2**20
-_DEFAULTS = {"event_version": "1", "publish_channel": "MQ", "max_retry_count": "5"}
+_DEFAULTS = {"event_version": "1", "publish_channel": "MQ", "max_retry_count": "40"}
 _DUPLICATE_KEY, _INVALID_JSON, _JSON_TOO_DEEP, _CHECK_FAILED = 1062, 3140, 3157, 4025
 
 
@@ -63,7 +63,7 @@ def _warn_of_rounding(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any
                 logging.getLogger("waybill").warning(
                     "event %r: a number in it loses digits (further such events are not named): MySQL's JSON type "
                     "rounds numbers to about 16 digits, except 64-bit integers; write longer ones as strings, or make "
-                    "biz_outbox_event.event_payload LONGTEXT (for new tables: payload=text in the URL)",
+                    "biz_outbox_event.event_payload LONGTEXT",
                     row[0],
                 )
             vars(outbox)["_has_met_rounding"] = True

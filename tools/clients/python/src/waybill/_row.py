@@ -130,7 +130,7 @@ def _to_row(event: Event, options: OutboxOptions) -> list[Any]:
         None,
         None if event.trace_id is None else text("trace_id", event.trace_id, 128, False),
         None if event.remark is None else text("remark", event.remark, 500, False),
-        "5" if type(attempts) is int and attempts == 5 else _integer("max_retry_count", attempts, 0),
+        "40" if type(attempts) is int and attempts == 40 else _integer("max_retry_count", attempts, 0),
         None if event.delay is None and event.not_before is None else checked_due(event.delay, event.not_before),
         None if event.id is None else event_id(event.id),
     ]

@@ -45,12 +45,12 @@ def statement(dialect: Dialect, placeholder: str, name: str, size: int, columns:
 
 
 def schema_statements(dialect: Dialect, preset: Preset = None) -> list[str]:
-    """Returns the single statements that create Waybill's tables in a database that has none, with a preset."""
+    """Returns the statements that create Waybill's tables in a database that has none. `preset` changes nothing."""
     if dialect not in get_args(Dialect):
         raise ValueError(f"the dialect {dialect!r} is none of {', '.join(get_args(Dialect))}")
     if preset not in ("production", None):
         raise ValueError(f"the preset must be 'production' or None, not {preset!r}")
-    script = _read(f"{dialect}-{preset}.sql" if preset else f"{dialect}.sql")
+    script = _read(f"{dialect}.sql")
     return [sql.strip() for sql in script.split(";\n\n") if sql.strip()]
 
 

@@ -35,8 +35,8 @@ def raise_if_no_tables(error: Exception) -> None:
     missing = code in (_NO_SUCH_TABLE, "42P01") or message.startswith("no such table")
     if missing and re.search("biz_outbox_event|biz_event_inbox|waybill_", message):
         raise NoTablesError(
-            "the database has no waybill tables; create them with `waybill init --preset production`, "
-            "waybill.create_schema(connection, 'production') or the migration of waybill.django"
+            "the database has no waybill tables; create them with `waybill init`, "
+            "waybill.create_schema(connection) or the migration of waybill.django"
         ) from error
 
 

@@ -51,8 +51,8 @@ class Event:
     """None stands for the outbox's source."""
     channel: str | None = None
     """None stands for the outbox's channel."""
-    max_attempts: int = 5
-    """The number of failed deliveries after which the event is dead."""
+    max_attempts: int = 40
+    """The number of failed deliveries after which the event is dead. 40 leaves it to the relay's retry policy."""
     trace_id: str | None = None
     remark: str | None = None
     id: int | None = None
@@ -74,7 +74,7 @@ class Event:
         version: int = 1,
         source: str | None = None,
         channel: str | None = None,
-        max_attempts: int = 5,
+        max_attempts: int = 40,
         trace_id: str | None = None,
         remark: str | None = None,
         id: int | None = None,

@@ -35,7 +35,7 @@ async def consume_once(connection: object, consumer: str, event_no: str) -> bool
 
 
 async def create_schema(connection: object, preset: Preset = None) -> None:
-    """Creates Waybill's tables in a database that has none, with the preset if one is given. The caller commits."""
+    """Creates Waybill's tables in a database that has none. The caller commits. `preset` changes nothing."""
     await run_async(connection, _steps.create_schema, preset)
 
 

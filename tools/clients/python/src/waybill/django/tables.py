@@ -8,9 +8,17 @@ from django.db import connections, router, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.migrations.loader import MigrationLoader
 
-from .._api import create_schema
-from .._drivers import DIALECTS
-from .._sql import schema_statements
+from .._drivers import DIALECTS, BaseLink
+from .._run import run
+from .._sql import Preset, schema_statements
+from .._steps import Steps
+
+
+def _create(link: BaseLink, preset: Preset) -> Steps[None]:
+    for sql in schema_statements(link.dialect, preset):
+        # WAYBILL_PRESET = None declines the rules of a new store, one of which deletes finished events.
+        if preset or not re.search(r"INTO waybill_note\b.*'rules\b", sql, re.DOTALL):
+            yield sql, None
 
 
 def create_if_absent(connection: BaseDatabaseWrapper) -> set[str]:
@@ -23,7 +31,7 @@ def create_if_absent(connection: BaseDatabaseWrapper) -> set[str]:
     if missing != wanted:
         return missing
     with transaction.atomic(connection.alias) if connection.features.can_rollback_ddl else nullcontext():
-        create_schema(connection, getattr(settings, "WAYBILL_PRESET", "production"))
+        run(connection, _create, getattr(settings, "WAYBILL_PRESET", "production"))
     return set()
 
 

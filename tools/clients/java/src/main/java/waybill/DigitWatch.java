@@ -20,8 +20,7 @@ final class DigitWatch {
                 System.getLogger("waybill").log(System.Logger.Level.WARNING, row.content.eventNo()
                         + ": a number in its payload loses digits (further such events are not named): MySQL's JSON"
                         + " type rounds numbers to about 16 digits, except 64-bit integers; write longer ones as"
-                        + " strings, or make biz_outbox_event.event_payload LONGTEXT (for new tables: payload=text in"
-                        + " the URL)");
+                        + " strings, or make biz_outbox_event.event_payload LONGTEXT");
             }
             return;
         }

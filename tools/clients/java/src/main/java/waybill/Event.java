@@ -25,7 +25,7 @@ public final class Event {
     String routingKey;
     String traceId;
     String remark;
-    int maxAttempts = 5;
+    int maxAttempts = 40;
     Duration delay;
     Instant notBefore;
 
@@ -127,7 +127,10 @@ public final class Event {
         return this;
     }
 
-    /** Sets the number of failed attempts after which the event is dead. The default is 5. */
+    /**
+     * Sets the number of failed attempts after which the event is dead. The default, 40, leaves the number to the
+     * relay's retry policy.
+     */
     public Event maxAttempts(int value) {
         maxAttempts = value;
         return this;

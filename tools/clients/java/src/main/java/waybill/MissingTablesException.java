@@ -8,8 +8,7 @@ public final class MissingTablesException extends SQLNonTransientException {
     private static final long serialVersionUID = 1L;
 
     MissingTablesException(SQLException cause) {
-        super("the database has no waybill tables; create them with `waybill init --preset production` "
-                        + "or Schema.create(connection, \"production\")",
+        super("the database has no waybill tables; create them with `waybill init` or Schema.create(connection)",
                 cause.getSQLState(), cause.getErrorCode(), cause);
     }
 }

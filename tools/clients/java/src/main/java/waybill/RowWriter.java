@@ -23,7 +23,7 @@ record RowWriter(Session session) {
     private static final int MOST_CHARACTERS = 1 << 20;
     /** Parameters are most of what a list costs, so a value that all rows have by default is a part of the text. */
     private static final Map<String, String> DEFAULTS =
-            Map.of("event_version", "1", "publish_channel", "MQ", "max_retry_count", "5");
+            Map.of("event_version", "1", "publish_channel", "MQ", "max_retry_count", "40");
 
     /** Gives every row its holder. */
     void writeAll(List<Row> rows) throws SQLException {

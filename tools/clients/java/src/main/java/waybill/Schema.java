@@ -14,17 +14,16 @@ public final class Schema {
 
     /** Returns the single statements that create the tables in a database that has none of them. */
     public static List<String> statements(Dialect dialect) {
-        return statements(dialect, null);
+        String script = Dialect.resource(dialect.name().toLowerCase(Locale.ROOT) + ".sql").replace("\r\n", "\n");
+        return Stream.of(script.split(";\n\n")).map(String::strip).filter(sql -> !sql.isEmpty()).toList();
     }
 
-    /** Returns the statements for tables with a preset: {@code production}, or null for none. */
+    /** The same as {@link #statements(Dialect)}. The preset is {@code production} or null, and changes nothing. */
     public static List<String> statements(Dialect dialect, String preset) {
         if (preset != null && !"production".equals(preset)) {
             throw new IllegalArgumentException("the preset must be 'production' or null, not '" + preset + "'");
         }
-        String name = dialect.name().toLowerCase(Locale.ROOT) + (preset == null ? "" : "-" + preset);
-        String script = Dialect.resource(name + ".sql").replace("\r\n", "\n");
-        return Stream.of(script.split(";\n\n")).map(String::strip).filter(sql -> !sql.isEmpty()).toList();
+        return statements(dialect);
     }
 
     /** Runs the statements. MySQL and MariaDB commit an open transaction when they create a table. */
@@ -32,7 +31,7 @@ public final class Schema {
         create(connection, null);
     }
 
-    /** Runs the statements for tables with a preset: {@code production}, or null for none. */
+    /** The same as {@link #create(Connection)}. The preset is {@code production} or null, and changes nothing. */
     public static void create(Connection connection, String preset) throws SQLException {
         for (String sql : statements(Dialect.of(connection), preset)) {
             try (Statement statement = connection.createStatement()) {

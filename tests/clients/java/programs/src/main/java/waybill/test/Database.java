@@ -95,6 +95,11 @@ final class Database implements AutoCloseable {
         return Event.of(number, "ORDER", 1, "ORDER_PAID").payload(Map.of());
     }
 
+    /** Gives the outbox on MySQL the JSON columns of an older table, which round and refuse some payloads. */
+    void useJsonColumns() throws SQLException {
+        sql("ALTER TABLE biz_outbox_event MODIFY event_payload JSON NOT NULL, MODIFY event_headers JSON");
+    }
+
     /** Lists the numbers of the committed events in the order of their ids. */
     List<String> numbers() throws SQLException {
         try (Connection connection = connect()) {

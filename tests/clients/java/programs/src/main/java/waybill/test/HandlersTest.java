@@ -50,7 +50,7 @@ class HandlersTest {
             if (!database.isPostgres()) connection.rollback();
         }).handle("ORDER_PAID", event -> {
             if (event.attempt() == 2) throw new StackOverflowError("half a character: \uD83D");
-        }).arguments(List.of("--retry", "50ms")).start();
+        }).arguments(List.of("--retry", "50ms;attempts=5")).start();
         try (handlers) {
             database.await("2", "SELECT publish_status FROM biz_outbox_event");
         }

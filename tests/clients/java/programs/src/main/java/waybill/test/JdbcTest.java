@@ -120,6 +120,7 @@ class JdbcTest {
     @ParameterizedTest
     @MethodSource("waybill.test.Database#mysql")
     void whatMysqlWouldDamageOrRefuseIsExplained(Database database) throws SQLException {
+        database.useJsonColumns();
         try (Connection connection = database.begin()) {
             Event half = event("E").headers(new RawJson("{\"a\":\"\\ud83d\"}"));
             assertEquals("event_headers",
@@ -168,6 +169,7 @@ class JdbcTest {
     @ParameterizedTest
     @MethodSource("waybill.test.Database#mysql")
     void theFirstNumberThatMysqlRoundsIsLogged(Database database) throws Exception {
+        database.useJsonColumns();
         List<String> warnings = new ArrayList<>();
         Logger log = Logger.getLogger("waybill");
         log.setLevel(Level.WARNING);

@@ -101,7 +101,8 @@ class SpringHandlersTest {
                 "management.endpoint.health.show-details=always", "management.health.diskspace.enabled=false",
                 "spring.jackson.property-naming-strategy=SNAKE_CASE", "spring.main.lazy-initialization=true",
                 "waybill.handlers.program=" + program, "waybill.handlers.create-tables=true",
-                "waybill.handlers.store-options.max_payload=2MiB", "waybill.handlers.arguments=--retry,50ms");
+                "waybill.handlers.store-options.max_payload=2MiB",
+                "waybill.handlers.arguments=--retry,50ms;attempts=5");
     }
 
     /** Returns the HTTP status and the body. */

@@ -92,7 +92,7 @@ class SpringTest {
                 throw new ArithmeticException();
             }));
             assertEquals(committed, Database.members("id",
-                    database.waybill("relay", "--to", "stdout:", "--order", "aggregate", "--drain")));
+                    database.waybill("relay", "--to", "stdout:", "--drain")));
 
             // A failed flush must look as it would have at the commit, or the caller's retry would miss it.
             JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);

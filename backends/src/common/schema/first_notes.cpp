@@ -1,0 +1,43 @@
+#include "common/schema/first_notes.hpp"
+
+#include "common/adopted/adopted_columns.hpp"
+#include "waybill/detail/text.hpp"
+
+namespace waybill::backends {
+namespace {
+
+constexpr std::string_view kNoRows = "none";
+
+}  // namespace
+
+std::string note_name_for(const Driver& driver, const std::string& scope, std::string_view note) {
+  return scope == kOutboxName ? std::string(note) : driver.kept_name(std::string(note) + " of " + scope);
+}
+
+std::optional<std::int64_t> highest_event_id(Statements& statements, const std::string& table) {
+  return first_integer(*statements.driver().prepare("SELECT id FROM " + table + " ORDER BY id DESC LIMIT 1"));
+}
+
+// MySQL's unsigned ids above 2^63 read as negative. The note then covers all rows, which errs towards more attempts.
+std::string former_attempts_note(std::optional<std::int64_t> highest_id) {
+  return !highest_id ? std::string(kNoRows) : std::to_string(*highest_id < 0 ? INT64_MAX : *highest_id);
+}
+
+FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& model,
+                                              const std::optional<std::string>& note) {
+  if (note == kNoRows || (model && has_own_attempt_limit(*model))) return {};
+  // An INSERT into the job queue got 3, and an append 5.
+  return {model && is_message_table(*model) ? std::vector{3, 5} : std::vector{5},
+          detail::parse_number<std::int64_t>(note.value_or("")).value_or(INT64_MAX)};
+}
+
+std::string first_note_sql(const std::string& name, const std::string& value, const std::string& unless_note,
+                           const std::string& unless_rows_in) {
+  const auto literal = [](const std::string& text) { return enclosed(text, '\''); };
+  return "INSERT INTO waybill_note (name, value)\nSELECT " + literal(name) + ", " + literal(value) +
+         "\nFROM (SELECT 1 AS one) AS once\nWHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN (" +
+         literal(name) + ", " + literal(unless_note) + "))" +
+         (unless_rows_in.empty() ? "" : "\n  AND NOT EXISTS (SELECT 1 FROM " + unless_rows_in + ")") + ";\n\n";
+}
+
+}  // namespace waybill::backends
