@@ -21,6 +21,7 @@ NAMES = {
     "page": "retry_count < 2", "filter": "version = 1", "conditions": "version = 1",
     "unowed": "", "onwards": ">=", "tries": "= ?", "in_progress": "1",
     "dead": "(publish_status = 3 AND (retry_count >= max_retry_count OR next_retry_time IS NULL))",
+    "scheduled": "(publish_status = 0 AND topic = 'b')", "holds": "(NOT {scheduled})",
     "from:claim": "publish_status IN (0, 3)", "from:cancel": "publish_status IN (0, 3)",
     "from:requeue": "publish_status = 3", "to:claim": "1", "to:cancel": "4", "to:requeue": "0",
     **{f"from:{command}": "publish_status = 1" for command in SETTLES},
@@ -87,6 +88,11 @@ def new(e):
 
 def scheduled(e):
     return is_in(e, PENDING) and timed(e)
+
+
+def holds(e):
+    """Of NAMES."""
+    return (e.publish_status, e.topic) != (PENDING, "b")
 
 
 def retryable(e):

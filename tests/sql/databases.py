@@ -42,7 +42,7 @@ class Refused(Exception):
 class Sqlite:
     name = "SQLite"
     names = {"day": f"(create_time / {DAY})", "stat_day": "(strftime('%s', stat_date) / 86400)",
-             "date": "date(?1 * 86400, 'unixepoch')", "until": "date(?2 * 86400, 'unixepoch')"}
+             "date": "date(?1 * 86400, 'unixepoch')", "until": "date(?2 * 86400, 'unixepoch')", "horizon": "?1"}
 
     def __init__(self, path):
         self.connection = connect(f"sqlite:{path}", cached_statements=2000)
@@ -62,7 +62,7 @@ class Sqlite:
 
 class Mysql:
     names = {"day": "(TO_DAYS(create_time) - 719528)", "stat_day": "(TO_DAYS(stat_date) - 719528)",
-             "date": "FROM_DAYS(? + 719528)"}
+             "date": "FROM_DAYS(? + 719528)", "horizon": "UTC_TIMESTAMP(6)"}
 
     def __init__(self, url):
         self.cursor = connect(url, database=None, autocommit=False).cursor()
@@ -95,7 +95,7 @@ class Postgres:
     name = "PostgreSQL"
 
     def __init__(self, url):
-        self.names = {**postgres_fragments(), "floor": "0", "visible": "coalesce(t.deleted, 0) = 0"}
+        self.names = {**postgres_fragments(), "floor": "0", "horizon": "$now", "visible": "coalesce(t.deleted, 0) = 0"}
         self.connection = connect(url, options="-c TimeZone=UTC -c jit=off")
         self.cursor = self.connection.cursor()
 

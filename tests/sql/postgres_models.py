@@ -9,7 +9,7 @@ from cases import (CANCELLED, CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SO
 from models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, total, waits
 from subscription_models import NEW, marked, with_marks
 from world import EARLY, NOW, PAST
-from write_once_models import SKIPPED
+from write_once_models import SKIPPED, blockers
 
 FLOOR = {"floor": str(ONE)}
 # These ask for the server's locks and settings, which no world has.
@@ -35,6 +35,7 @@ UNNOTICED = {
     "note_gone": ("without last_publish_time >= 'epoch'", "without isfinite"),
     "waits": ("without CASE WHEN", "without {status} = 1"),
     "new_events": ("without true", "without publish_status + 0 = 3"),
+    "holding_by_state": ("without $3 >= 0",),
     "index_front": ("without publish_status + 0 = 3",), "claimable_counts": ("without publish_status + 0",),
     "pending_marks": ("without '{due}'", "without publish_status + 0 = 0", "without next_retry_time {due}"),
     "claim_new": ("without value <> ''", "without (SELECT yes FROM calm)", "without {from:claim}"),
@@ -80,8 +81,7 @@ def new_events(dead_blocks, floor):
     def model(w):
         yield from rows(lambda e: new(e) and e.id >= floor and not SKIPPED[0] <= e.id <= SKIPPED[1],
                         lambda e: (e.id, None, None, None))(w)
-        yield from rows(lambda e: (is_in(e, HELD) and e.id >= floor) or (waiting(e) and (dead_blocks or not dead(e))),
-                        lambda e: (e.id, e.aggregate_type, e.aggregate_id, None))(w)
+        yield from blockers(lambda e: e.id >= floor if is_in(e, HELD) else dead_blocks or not dead(e))(w)
         if first := least(lambda e: scheduled(e) or retryable(e), lambda e: e.next_retry_time)(w)[0]:
             yield None, None, None, first
     return model
@@ -134,7 +134,7 @@ case("adopted_pending_key", lambda w: [t.id for t in w.archive if live(t) and t.
 case("adopted_stale", stale(lambda e: waiting(e) or e.publish_status == CANCELLED), postgres=[99])
 case("adopted_unmarked", lambda w: [t.id for t in w.archive if live(t) and not marked(w, t)], postgres=["a", 99])
 for blocks, floor in ((0, 2), (1, 8)):
-    case("new_events", new_events(blocks, floor), postgres=[*SKIPPED, 99, blocks, blocks, 99], columns=4,
+    case("new_events", new_events(blocks, floor), postgres=[*SKIPPED, 99, blocks, blocks, 99, 99], columns=4,
          names={"floor": str(floor)})
 # Few worlds have nothing due and no archived number, so two of the cases remove those. The last also has no pause.
 CALM = ("DELETE FROM biz_outbox_event_archive; "

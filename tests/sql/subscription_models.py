@@ -126,6 +126,8 @@ case("marks_between", rows(lambda mark: mark.event_table == "a" and 3 <= mark.ev
 case("held_by_time", own("held", lambda row: row.due < 3, by="due", limit=99), [1, 3, 99])
 case("held_of", own("held", lambda row: row.aggregate == 2 and not row.dead, limit=LIMIT), [1, 2, 0, LIMIT])
 listed("held_aggregates", lambda w: {row.aggregate for row in w.held if row.subscription == 1} & set(SOME), [1])
-case("held_free", own("held", lambda row: row.due == NEVER and not row.dead), [7, 1, NEVER], shows="event_id")
+case("held_free", own("held", lambda row: not row.dead and row.due > 1 and (
+    row.due == NEVER or (row.due == row.queued and row.aggregate != 2))), [7, 1, 1, NEVER], shows="event_id",
+     after="UPDATE waybill_subscription_held SET aggregate = aggregate - 3")
 case("held_restart", own("held", lambda row: row.due < 3 and row.changed > 2), [0, 0, 1, 3, 2],
      shows="event_id")

@@ -2,14 +2,14 @@
 
 from zlib import crc32
 
-from cases import (DONE, FAR, LIMIT, NAMES, PENDING, SOME, SOME_JSON, case, dead, new, retryable, rows, scheduled,
-                   timed, unsettled)
+from cases import (DONE, FAR, LIMIT, NAMES, PENDING, SOME, SOME_JSON, case, dead, due, holds, new, retryable, rows,
+                   scheduled, timed, unsettled)
 from models import FRAMES, MAKES_NO_DIFFERENCE
 from world import NOW, PAST
 
 NAMES |= {"from:complete": "publish_status = 0", "to:complete": "2", "ours": ""}
 # Both only lead to a part of an index: no time is as small as the bound, and the last guard implies the other.
-MAKES_NO_DIFFERENCE["new_events"] = ("bound of next_retry_time", "without next_retry_time IS NOT NULL OR ? = 1")
+MAKES_NO_DIFFERENCE["new_events"] = ("bound of next_retry_time >=", "without next_retry_time IS NOT NULL OR ? = 1")
 SKIPPED = 4, 6
 
 
@@ -18,30 +18,35 @@ def untimed(e):
     return e.publish_status == PENDING and not timed(e)
 
 
+def blockers(keep):
+    """The horizon is now. Beyond it, a pending event that does not hold is left out."""
+    return rows(lambda e: unsettled(e) and not new(e) and keep(e) and (holds(e) or due(e)),
+                lambda e: (e.id, e.aggregate_type, e.aggregate_id, None if holds(e) else e.next_retry_time))
+
+
 def new_events(listed, limit, dead_blocks, misplaced=lambda e: False):
     def model(w):
         ids = rows(lambda e: listed(e) and not SKIPPED[0] <= e.id <= SKIPPED[1], limit=limit)(w)
         yield from ((one, None, None, None) for one in ids)
-        yield from rows(lambda e: unsettled(e) and not new(e) and (dead_blocks or not dead(e)),
-                        lambda e: (e.id, e.aggregate_type, e.aggregate_id, None))(w)
+        yield from blockers(lambda e: dead_blocks or not dead(e))(w)
         yield from rows(misplaced, lambda e: (0, None, None, None), limit=1)(w)
         for kind in (scheduled, retryable):
             yield from rows(kind, lambda e: (None, None, None, e.next_retry_time), by="next_retry_time", limit=1)(w)
     return model
 
 
-case("new_events", new_events(new, LIMIT, True), sqlite=[*SKIPPED, 0, LIMIT, 1, 99], columns=4)
-case("new_events", new_events(new, 99, False), sqlite=[*SKIPPED, 0, 99, 0, 99], columns=4)
-case("new_events", new_events(untimed, 99, False), mysql=[*SKIPPED, 99, 0, 0, 99, 0], columns=4)
+case("new_events", new_events(new, LIMIT, True), sqlite=[NOW, *SKIPPED, 0, LIMIT, 1, 99], columns=4)
+case("new_events", new_events(new, 99, False), sqlite=[NOW, *SKIPPED, 0, 99, 0, 99], columns=4)
+case("new_events", new_events(untimed, 99, False), mysql=[*SKIPPED, 99, 0, 0, 99, 99, 0], columns=4)
 case("new_events",
      new_events(lambda e: untimed(e) and e.retry_count == 0, LIMIT, True, lambda e: new(e) and e.retry_count != 0),
-     mysql=[*SKIPPED, LIMIT, 1, 1, 99, 1], columns=4, names={"fresh": "AND retry_count = 0"})
+     mysql=[*SKIPPED, LIMIT, 1, 1, 99, 99, 1], columns=4, names={"fresh": "AND retry_count = 0"})
 
 FRAMES["in_partitions"] = "SELECT id FROM biz_outbox_event WHERE deleted = 0 %s"
 for aggregate_id in "ab":
     bit = 1 << crc32(aggregate_id.encode()) % 64
     case("in_partitions", rows(lambda e, ours=aggregate_id: e.aggregate_id == ours and not e.deleted),
-         sqlite=[0, 0, bit], mysql=[bit])
+         sqlite=[0, 0, 0, bit], mysql=[bit])
 
 for name in ("read_unclaimed", "offered_keys"):
     case(name, rows(lambda e: e.id in SOME), sqlite=[SOME_JSON], mysql=[])

@@ -34,6 +34,7 @@ SELECT id FROM biz_outbox_event
 WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted + 0 = 0 AND (? = 1 OR NOT {dead}) AND {holds}
 
 -- name: holding_by_state
+-- $3 means nothing here, but a statement must use each of its parameters.
 (SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event WHERE {is_new} ORDER BY id + 0 LIMIT $1)
 UNION ALL
 (SELECT id, aggregate_type, aggregate_id, CASE WHEN ($2 = 1 OR NOT {dead}) AND {holds} THEN 1 ELSE 2 END FROM (
