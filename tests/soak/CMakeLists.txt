@@ -20,10 +20,10 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   # One case for each store that Debian has.
   add_dependencies(quick_tests waybill_embedded_relay)
   foreach(case IN ITEMS
-      sqlite,subscriptions,own-ids,ordered,workers,many-stores,reject,stdout,restart
-      device,own-ids,west,long,ordered,partitions,write-once,embedded,zmq-pub,kill
-      mariadb,both,own-ids,east,rolled-back,source,ordered,overlap,partitions,two-relays,http-batch,kill
-      postgres,no-status,both,long,binary,overlap,two-filters,two-relays,exec,failing)
+      sqlite,subscriptions,own-ids,claims,workers,many-stores,reject,stdout,restart
+      device,own-ids,west,long,partitions,embedded,zmq-pub,kill
+      mariadb,both,own-ids,east,rolled-back,source,claims,overlap,partitions,two-relays,http-batch,kill
+      postgres,no-status,both,long,binary,older-store,unordered,overlap,two-filters,two-relays,exec,failing)
     string(REGEX MATCH "^[^,]+" store ${case})
     add_test(NAME soak.${store} COMMAND ${trial} --case ${case})
     set_tests_properties(soak.${store} PROPERTIES TIMEOUT 600 COST 50)
@@ -33,9 +33,9 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   add_test(NAME soak.full_store COMMAND ${trial} --case sqlite,source,reject,reload)
   set_tests_properties(soak.full_store PROPERTIES TIMEOUT 600 COST 50)
   # A broker refuses one message of a batch, and takes the next.
-  add_test(NAME soak.brokers COMMAND ${trial} --case sqlite,ordered,sqs,failing --case sqlite,ordered,redis,failing)
+  add_test(NAME soak.brokers COMMAND ${trial} --case sqlite,sqs,failing --case sqlite,redis,failing)
   set_tests_properties(soak.brokers PROPERTIES TIMEOUT 600 COST 50)
   # PostgreSQL's scans begin at a floor, and an application's own ids can arrive below it.
-  add_test(NAME soak.snowflake COMMAND ${trial} --case postgres,both,own-ids,snowflake,ordered)
+  add_test(NAME soak.snowflake COMMAND ${trial} --case postgres,both,own-ids,snowflake)
   set_tests_properties(soak.snowflake PROPERTIES TIMEOUT 600 COST 50)
 endif()

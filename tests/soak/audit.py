@@ -72,7 +72,10 @@ def none_older(ledger):
 
 
 def in_order(ledger):
-    """First arrivals count. A row that was away for a while has lost its place, as has one dropped and stored anew."""
+    """First arrivals count. A row that was away for a while has lost its place, as has one dropped and stored anew.
+
+    A scheduled event may be passed, and must itself pass none but other scheduled ones.
+    """
     if not ledger.ordered:
         return
     judges = defaultdict(Judge)
@@ -82,7 +85,8 @@ def in_order(ledger):
             judges[destination].add(Delivery(event.number, event.aggregate, event.place))
     for destination, judge in judges.items():
         for number, ahead in judge.overtaken.items():
-            yield f"{number} reached {destination.name} behind {ahead}", number
+            if not ledger.events[number].is_scheduled:
+                yield f"{number} reached {destination.name} behind {ahead}", number
 
 
 def none_repeated(ledger):

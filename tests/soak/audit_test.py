@@ -144,6 +144,13 @@ class Deliveries(History):
         self.ledger.ordered = False
         self.expect()
 
+    def test_only_a_scheduled_event_may_be_passed(self):
+        self.ledger.arrivals["E1", "all"][0].time = 22
+        self.second.is_scheduled = True
+        self.expect("order")
+        self.first.is_scheduled = True
+        self.expect()
+
     def test_an_event_must_not_arrive_before_its_time(self):
         self.second.due = 22
         self.expect("early")

@@ -17,11 +17,11 @@ FACTORS = {
     "writes": "plain long rolled-back delayed put-back key-reused put package snowflake",
     "source": f"no-source {SOURCES}",
     "bodies": "json binary",
-    "preset": "no-preset preset",  # The store `device` gets that preset, and the others `production`.
-    "order": "unordered ordered",
+    "rules": "new-store older-store",  # A new `device` gets that preset. An older store has no rules.
+    "order": "ordered unordered",
     "overlap": "no-overlap overlap",
     "partitions": "no-partitions partitions",
-    "write-once": "claims write-once",
+    "write-once": "write-once claims",
     "workers": "one-worker workers",
     "stores": "one-store many-stores two-filters",
     "retention": "no-retention retention",
@@ -34,15 +34,14 @@ FACTORS = {
                 f"clock-back clock-forward locked-row disconnect damage {HEALTH}",
 }
 
-# Where the coverage of pairs leaves a choice, these are taken, because they put most of the promise to the test.
-PREFERRED = {"own-ids", "ordered", "both", "unbounded"}
+# Where the coverage of pairs leaves a choice, these are taken, because they are the defaults or test most.
+PREFERRED = {"new-store", "ordered", "write-once", "own-ids", "both", "unbounded"}
 
 # No value of the first list can be in a case with one of the second.
 INFEASIBLE = [
     ("reject drop max-bytes", "mariadb mysql9 postgres disconnect", "only a SQLite store has bounds"),
     ("reject drop max-bytes", EXISTING_TABLES, "an application's own table is not Waybill's buffer"),
-    ("write-once", f"two-filters jobs {EXISTING_TABLES}", "on any table but the outbox the relay claims as usual"),
-    ("preset", "unordered", "both presets keep the order"),
+    ("new-store", "unordered", "the rules of a new store keep the order"),
     ("disconnect", "sqlite device", "a file has no connections to break"),
     ("damage", "mariadb mysql9 postgres", "a server repairs its own files"),
     ("put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
@@ -80,6 +79,6 @@ INFEASIBLE = [
 ]
 
 # The cases of a long run. Their incidents come in turn, and their first relay lives throughout.
-LONG_CASES = [f"{store},both,own-ids,ordered,retention,unlike-relays,{rest}" for store, rest in (
-    ("sqlite", "rolled-back,exec"), ("device", "delayed,stdout,write-once"), ("mariadb", "long,http-batch"),
-    ("mysql9", "west,write-once"), ("postgres", "long,overlap"))]
+LONG_CASES = [f"{store},both,own-ids,retention,unlike-relays,{rest}" for store, rest in (
+    ("sqlite", "rolled-back,claims,exec"), ("device", "delayed,stdout"), ("mariadb", "long,claims,http-batch"),
+    ("mysql9", "west"), ("postgres", "long,older-store,claims,overlap"))]

@@ -138,7 +138,7 @@ def outage(trial):
         return all(bool(getattr(one, field)) == is_wanted for one in outages.values())
 
     earliest = time.monotonic() + PAUSE_AFTER
-    # On a route, failures that count would use up the five attempts of an announcement. A subscription has its own.
+    # On a route, failures that count would use up the attempts of an announcement. A subscription has its own.
     with failure_of(trial, name, is_away=name == "route", probed_within=PAUSE_AFTER):
         trial.write(2 * BATCH)
         trial.until(lambda: look("paused_at", True), PAUSE_AFTER + trial.patience(), 0.5)
@@ -193,7 +193,7 @@ def cancel(trial):
     """Only events that are held back are cancelled, since one that is on its way may still arrive."""
     store, writer = trial.stores[0], trial.writer
     delayed = writer.commit(writer.new_aggregates(2, delay=24 * HOUR))
-    writer.commit([writer.successor(event) for event in delayed])
+    trial.await_delivery("beside a scheduled event", writer.commit([writer.successor(event) for event in delayed]))
     with ExitStack() as stack:
         for name in trial.receivers:
             stack.enter_context(pause_of(trial, trial.destination(name)))

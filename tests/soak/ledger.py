@@ -26,6 +26,7 @@ class Event:
     committing: float = math.inf   # It became visible between this time and the next.
     committed: float = math.inf
     due: float = 0
+    is_scheduled: bool = False     # Later events of its aggregate may pass it.
     age: float = 0                 # Its producer dates it back by so many seconds.
     deleted: float | None = None
     put_back: float | None = None

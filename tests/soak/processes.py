@@ -138,17 +138,19 @@ class Relay(Process):
         # Order holds only if all relays keep it. Where none is asked for, one may keep it all the same.
         # The views warn of such a pair, so it can't be in a case that judges them.
         is_ordered = "ordered" in trial.case or (self.is_unlike and trial.case.isdisjoint(HEALTH.split()))
-        settings = {"order": "aggregate" if is_ordered else "none", "batch": batch,
-                    "overlap": self.has("overlap"), "partitions": self.has("partitions"), "retry": RETRY,
+        settings = {"batch": batch, "overlap": self.has("overlap"), "partitions": self.has("partitions"),
+                    "retry": RETRY,
                     "workers": WORKERS if self.has("workers") else 1, "lease": f"{trial.lease * 1000:.0f}ms",
                     "poll": "200ms", "recovery": "200ms",
                     "allow-destination": [receiver.allowed for receiver in trial.receivers.values()]}
+        if not is_ordered or trial.options.previous:  # An earlier release may keep no order by itself.
+            settings["order"] = "aggregate" if is_ordered else "none"
         # A write-once relay claims as usual beside one that claims, so the two differ only in the incident `reroute`.
         if "write-once" in trial.case:
             settings["write-once"] = True
         if "retention" in trial.case and not self.is_unlike:
             settings |= retention_of(trial.case, trial.stores[0]) | {"upkeep-every": "1s"}
-        if "preset" in trial.case:
+        if "new-store" in trial.case:
             # The store has these. An unlike relay asks for no order, which it must keep all the same.
             ruled = {"order", "retry", "write-once", "purge-after", "archive-after"}
             ruled |= {"batch"} if batch == BATCH else set()

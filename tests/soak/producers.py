@@ -14,6 +14,7 @@ from stores import ERRORS
 
 AGGREGATES = 4
 MOST_UNDER_WAY = 30
+SHORTEST_SCHEDULE = 5  # An event that is due sooner after its creation holds its aggregate.
 # The ids of a service begin here. Each aggregate has a range of its own below that, the newest one the lowest.
 FIRST_IDS = {"high": 9 * 10**18, "low": 2 * 10**17, "incident": 15 * 10**16}
 AGGREGATE_RANGE = 10**12
@@ -41,7 +42,7 @@ class Producer:
         self.places[aggregate] += 1
         name, place, now = f"{self.store.name}-{self.name}{aggregate}", self.places[aggregate], time.monotonic()
         event = Event(f"{name}-{place}", self.store.name, name, place, self.chance.choice(["PAID", "SHIPPED"]),
-                      begun=now, due=delay and now + delay)
+                      begun=now, due=delay and now + delay, is_scheduled=delay > SHORTEST_SCHEDULE)
         if self.style == "snowflake":  # All services share one range, so their ids interleave.
             event.id = FIRST_IDS["low"] + int(now * 1000) * ID_STEP + next(SNOWFLAKE_SEQUENCE) % ID_STEP
         elif "own-ids" in self.store.case and self.style != "put":
@@ -133,6 +134,8 @@ class Producer:
 
     def write_delayed(self):
         delays = [self.chance.choice([0, self.chance.uniform(0.2, 1.5)]) for _ in range(2)]
+        if self.chance.random() < 0.15:
+            delays[0] = SHORTEST_SCHEDULE + 0.5
         self.commit([self.new_event(delay=delay if self.trial.may_delay else 0) for delay in delays])
 
     def write_by_package(self):

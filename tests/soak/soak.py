@@ -36,7 +36,7 @@ Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong u
 Examples:
   tools/trial soak
   tools/trial soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
-  tools/trial soak --seed 4711 --case device,both,ordered,kill --keep
+  tools/trial soak --seed 4711 --case device,both,kill --keep
   tools/trial soak --previous /usr/bin/waybill --only two-relays
   tools/trial soak --minutes 60
 """

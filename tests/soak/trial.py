@@ -128,11 +128,8 @@ class Trial:
         self.stores.append(store)
         if store.existing and not is_second_filter:
             store.create_existing_table()
-        if "preset" in self.case:
-            self.ask(store, "init", "--preset", "device" if "device" in self.case else "production")
-            self.set_rules(store)
-        else:
-            self.ask(store, "init")
+        self.ask(store, "init", *(["--preset", "device"] if {"device", "new-store"} <= self.case else []))
+        self.set_rules(store)
         if self.findings:
             raise Abandoned
         if "zmq-pub" in self.case and not store.is_file:
@@ -150,17 +147,19 @@ class Trial:
         store.use_new_account()
         names = ["rights", "trigger-rights"]
         writes = "no-source" not in self.case or not self.case.isdisjoint({"put", "outage"}) or self.options.minutes
-        if writes or ("retention" in self.case and "preset" not in self.case):  # `doctor` can't know a relay's flags.
+        if writes or {"retention", "older-store"} <= self.case:  # `doctor` can't know a relay's flags.
             names.append("more-rights")
         store.execute(grants_of(map(json.loads, self.command(store, "doctor").stdout.splitlines()), names))
 
     def set_rules(self, store):
-        """The trial's sizes and times replace those of the preset."""
-        # The events' limit of attempts is the policy's, so that they are probed as under a preset.
-        rules = {"batch": f"2..{BATCH}", "retry": f"{RETRY};attempts={ATTEMPTS}", "dead-head": "block"}
+        """The trial's sizes and times replace those of a new store. An older one has no rules."""
+        # The events' limit of attempts is the policy's, so that they are treated as those that set none.
+        rules = {"batch": f"2..{BATCH}", "retry": f"{RETRY};attempts={ATTEMPTS}"}
         rules |= retention_of(self.case, store)
         if "claims" in self.case:
             rules["write-once"] = "no"
+        if "older-store" in self.case:
+            rules = {"preset": ""}
         done = self.command(store, "rules", *(f"{name}={value}" for name, value in rules.items()))
         if done.returncode:
             self.complain("process", f"rules ended with {done.returncode}: {done.stderr.strip()}")
