@@ -423,8 +423,8 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   std::unique_ptr<StoreTimeFormat> times_;
   bool may_have_local_times_{!times_->has_only_epoch_times() &&
                              !store_.guarded("time zone", [this] { return times_->is_zone_configured(); })};
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   FormerDefaultAttempts former_default_attempts_;
+#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   StoreSubscriptionTables subscription_tables_{store_, *times_, former_default_attempts_};
 #endif
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};

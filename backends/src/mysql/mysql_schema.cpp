@@ -134,6 +134,19 @@ void create_note_table(Statements& statements, const MysqlOptions& options) {
       make_parts(statements, missing_of(statements, statement), {});
 }
 
+/// The application's outbox may have taken the place of Waybill's, and must not inherit the preset of that table.
+void note_replaced_outbox(backends::InitRun& run) {
+  Statements& statements = run.statements();
+  if (notes::kApplicationsOutbox.exists(statements)) return;
+  if (StoreRules rules = notes::kRules.read(statements); rules.find("preset") != nullptr)
+    run.change("remove", "the preset " + rules.value("preset") + ", since biz_outbox_event is now the application's",
+               [&] {
+                 rules.change({{"preset", ""}}, {}, {});
+                 notes::kRules.write(statements, rules);
+               });
+  notes::kApplicationsOutbox.add(statements, "yes");
+}
+
 /// Records what can't be told later: which tables the application has made, and the zone of their times. Returns
 /// whether the store has got a zone by that.
 bool note_applications_tables(backends::InitRun& run, Connection& connection, const MysqlOptions& options,
@@ -143,6 +156,7 @@ bool note_applications_tables(backends::InitRun& run, Connection& connection, co
   if (!outbox && (found != 0 || !has_applications_jobs(statements))) return false;
   if (outbox && !options.table && !options.convert) require_usable(*outbox);
   create_note_table(statements, options);
+  if (outbox && found != 0) note_replaced_outbox(run);
   note_makers(statements, shape_rules({}));
   const Zone zone = noted_zone(statements) == "" ? first_zone(statements, options) : nullptr;
   if (!zone) return false;
@@ -243,6 +257,7 @@ std::string beside_applications_tables(std::string script, Connection& connectio
     for (const std::string& name : {table, table + "_archive"})
       if (applications_table(statements, name)) theirs.push_back(name);
   if (theirs.empty()) return script;
+  script += '\n';  // An empty line follows each statement but the last.
   const bool needs_zone = theirs.front() == backends::kOutboxName || has_applications_jobs(statements);
   const auto note = [&](const std::string& name, const std::string& value) {
     script += "INSERT IGNORE INTO waybill_note (name, value)\nVALUES ('" + name + "', '" + value + "');\n\n";
@@ -282,6 +297,17 @@ void Store::migrate() {
       if (error.number() != kDeadlock || runs == kMostRuns) throw;
     }
   }
+}
+
+void notice_replaced_outbox(Store& store) {
+  backends::tolerating({ErrorCode::denied}, [&] {
+    store.guarded("note", [&] {
+      // Without a note, the application's table is recognised by its times in whole seconds.
+      if (store.connection().has_exact_times()) return;
+      backends::InitRun run(store.connection().statements(), store.options().log, {}, nullptr);
+      note_replaced_outbox(run);
+    });
+  });
 }
 
 // No migration makes these tables.

@@ -11,6 +11,7 @@ namespace waybill::mysql {
 Store::Store(const MysqlOptions& options) : remote::Store({options.database, options}), options_(options) { start(); }
 
 bool Store::apply_rules() {
+  if (options_.mode == OpenMode::read_write && !options_.table) notice_replaced_outbox(*this);
   return apply_server_rules(*this, options_, options_.host + ":" + std::to_string(options_.port) + options_.database);
 }
 

@@ -34,6 +34,8 @@ class Store final : public remote::Store {
   DigitWatch json_rounding_warner_{options_.log};
 };
 
+/// Removes the preset if the application has put its own biz_outbox_event in place since the last `init`.
+void notice_replaced_outbox(Store& store);
 void create_subscription_tables(Store& store);
 [[nodiscard]] std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode mode);
 [[nodiscard]] std::vector<Finding> findings_of(Store& store);

@@ -144,6 +144,7 @@ Store::Store(const SqliteOptions& options)
     open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_clean_stop_trusted_));
   };
   open_with_values();
+  first_rules_ = {};
   const bool writes = options_.mode != OpenMode::read_only;
   if (is_recovery_enabled() && !copy.all().empty() && !guarded("note", [&] { return notes::kRules.exists(table()); }))
     notes::kRules.add(*this, copy);  // A recovery has lost the note.
@@ -204,7 +205,10 @@ bool Store::open_once(bool damage_seen) {
     const DamageSuspicion suspicion = damage_seen || is_damage_suspected(path) ? DamageSuspicion::damage
                                       : had_wal_at_open                        ? DamageSuspicion::not_closed_cleanly
                                                                                : DamageSuspicion::none;
-    recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_, first_rules_); });
+    // The rules of a store that is set aside may have kept its events, so its successor gets no preset.
+    recovery = recover_if_damaged(options_, suspicion, [&](bool is_first) {
+      create_tables(options_, is_first ? first_rules_ : backends::FirstRules{});
+    });
     if (suspicion == DamageSuspicion::damage) clear_suspected_damage(path);
   }
   // `init` without recover=salvage removes the report in `PATH-damage`, which might otherwise stay for ever.

@@ -127,7 +127,7 @@ class Store final : public backends::OpenStore {
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions requested_options_;
-  backends::FirstRules first_rules_;
+  backends::FirstRules first_rules_;       ///< Only the first opening of an `init` has them.
   RuleValues rule_values_;                 ///< The option values after the rules were applied.
   std::optional<std::string> rules_note_;  ///< The rules' metadata entry as reload_rules() last read it.
   SqliteOptions options_;

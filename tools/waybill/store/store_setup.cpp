@@ -80,11 +80,11 @@ void record_flags_as_rules(IEventRepository& store, const ServiceOptions& flags)
   // Who archives and names no age for purging means to keep the archive.
   if (archive_after || std::count(flags.named.begin(), flags.named.end(), "purge-after") != 0)
     values["purge-after"] = purge_after ? format_duration(*purge_after) : "never";
-  // An age of 0 is no rule's value. A table that was only mended keeps what it has, since this call recorded no preset.
+  // The store may only have lacked a side table, so nothing but a preset's values is replaced.
   const StoreRules rules = read_rules(store);
   std::erase_if(values, [&](const auto& one) {
     const Rule* known = rules.find(one.first);
-    return parse_duration(one.second) == Duration{0} || (known != nullptr && known->origin != Rule::Origin::preset);
+    return known != nullptr && known->origin != Rule::Origin::preset;
   });
   if (!values.empty() && rules.find("preset") != nullptr) change_rules(store, values, "--create-tables");
 }

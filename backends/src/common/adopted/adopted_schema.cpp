@@ -165,6 +165,23 @@ struct DeliveryTablesPlan {
     return driver.kept_name(std::string(notes::kRules) + " of " + filter_location.metadata_scope);
   }
 
+  /// Returns a FROM clause for the rows that may be dead already, or nothing if the table has no such status.
+  [[nodiscard]] std::string failed_rows() const {
+    if (!table || (model.status.failed.empty() && model.status.retrying.empty())) return {};
+    return table->render("{source} AS t WHERE {open} AND NOT ({pending})");
+  }
+
+  /// Returns whether the table gets the first rules. They would let its old dead events block, whether its own rows
+  /// record those or a delivery table that shares its rules. Call it before the delivery table is created.
+  [[nodiscard]] bool is_without_history(Statements& statements) const {
+    if (has_table(statements, model.delivery_table)) return false;
+    if (filter_location.metadata_scope == model.table && has_table(statements, "waybill_note") &&
+        first_integer(statements.named("adopted_is_served").add(model.table)))
+      return false;
+    const std::string failed = failed_rows();
+    return failed.empty() || !first_integer(*statements.driver().prepare("SELECT 1 FROM " + failed + " LIMIT 1"));
+  }
+
   TableModel model;
   FilterStateLocation filter_location;
   std::optional<std::pair<std::string, std::string>> rename;  ///< The note to be set, and its value.
@@ -244,6 +261,8 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       const std::string_view functions = statements.driver().text(kFunctionsScriptName);
       if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
         statements.driver().execute(std::string(functions), "create the functions that read existing tables");
+      const bool gets_rules = !served && !is_message_table(plan.model) && !first_rules.of_users_table.empty() &&
+                              plan.is_without_history(statements);
       make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
       if (plan.copies) plan.copies->create_or_update(!served, log);
       if (plan.table) alter_delivery_key_types(statements, *plan.table, log);
@@ -251,8 +270,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
       if (!plan.filter_location.note_to_write.empty())
         statements.set_note(plan.filter_location.note_name, plan.filter_location.note_to_write);
-      if (!served && !is_message_table(plan.model) && !first_rules.of_users_table.empty())
-        statements.add_note(plan.rules_note_name(statements.driver()), first_rules.of_users_table);
+      if (gets_rules) statements.add_note(plan.rules_note_name(statements.driver()), first_rules.of_users_table);
       source_table_entry(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
       if (log && !plan.filter_location.decision_message.empty())
         log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter_location.decision_message);
@@ -298,7 +316,7 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
   if (!chosen || chosen->table == message.table) return first_notes + render(text);
   const DeliveryTablesPlan plan(connect(), *chosen);
   first_notes += first_note_sql(plan.rules_note_name(driver), first_rules.of_users_table,
-                                source_table_entry(driver, plan.model.delivery_table).name, {});
+                                source_table_entry(driver, plan.model.delivery_table).name, plan.failed_rows());
   text += plan.script + "\n\n";
   if (plan.copies)
     for (const std::string& statement : plan.copies->creation_script()) text += statement + ";\n\n";

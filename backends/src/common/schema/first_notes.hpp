@@ -13,7 +13,7 @@ struct FirstRules {
   std::string preset{};  ///< Its name, for a dry run.
   std::string of_outbox{};
   std::string of_jobs{};
-  std::string of_users_table{};  ///< They are recorded with its first delivery table.
+  std::string of_users_table{};  ///< They are recorded with its first delivery table, unless it has failed rows.
 
   /// `table` is kOutboxName or kJobsName.
   [[nodiscard]] const std::string& of(std::string_view table) const {
@@ -36,9 +36,9 @@ struct FirstRules {
 [[nodiscard]] FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& model,
                                                             const std::optional<std::string>& note);
 
-/// Returns an INSERT of a note for `init --print-sql`, which does nothing if the note `unless_note` exists or the table
-/// `unless_rows_in` (if it is named) has rows. A client may go on after an error, so the script can't count on failing
-/// where the tables exist.
+/// Returns an INSERT of a note for `init --print-sql`, which does nothing if the note `unless_note` exists or the FROM
+/// clause `unless_rows_in` (if there is one) finds rows. A client may go on after an error, so the script can't count
+/// on failing where the tables exist.
 [[nodiscard]] std::string first_note_sql(const std::string& name, const std::string& value,
                                          const std::string& unless_note, const std::string& unless_rows_in);
 

@@ -196,11 +196,32 @@ void InitRun::extend_archive(const std::string& table, const DriftCheckRules& ru
 std::vector<std::string> InitRun::new_event_tables(std::size_t found, const DriftCheckRules& rules) {
   std::vector<std::string> tables;
   if (found != 0 && found >= real_statements_.driver().least_whole_version) return tables;
-  for (const std::string table : {kOutboxName, kJobsName})
-    if (!has_table(statements(), table) ||
-        (found != 0 && !is_application_owned(statements(), rules, table) && !highest_event_id(statements(), table)))
-      tables.push_back(table);
+  const auto has_rows = [&](const std::string& table) {
+    return has_table(statements(), table) &&
+           first_integer(*statements().driver().prepare("SELECT 1 FROM " + table + " LIMIT 1")).has_value();
+  };
+  for (const std::string table : {kOutboxName, kJobsName}) {
+    const bool is_new = !has_table(statements(), table) ||
+                        (found != 0 && !is_application_owned(statements(), rules, table) && !has_rows(table));
+    // The rule purge-after also empties an archive that was there before.
+    if (is_new && !has_rows(table + "_archive")) tables.push_back(table);
+  }
   return tables;
+}
+
+void InitRun::change_default_attempts(const std::string& table,
+                                      const std::function<void(const std::string&)>& set_default) {
+  const std::string what = "the default of max_retry_count in " + table + " to " + std::to_string(kDefaultAttempts);
+  try {
+    change("change", what, [&] { set_default(table); });
+  } catch (const StorageError& error) {
+    if (log_ && (error.code() == ErrorCode::denied || error.code() == ErrorCode::busy))
+      log_(LogLevel::info, "a later `waybill init` changes " + what + ", since " +
+                               (error.code() == ErrorCode::busy ? "a transaction is using the table"
+                                                                : "this account may not alter the table") +
+                               "; until then, 5 counts as not set");
+    throw;
+  }
 }
 
 void InitRun::update_default_attempts(const DriftCheckRules& rules,
@@ -209,14 +230,14 @@ void InitRun::update_default_attempts(const DriftCheckRules& rules,
     tolerating({ErrorCode::denied, ErrorCode::busy}, [&] {
       const auto note =
           notes::kFormerAttempts.with_name(note_name_for(statements().driver(), table, notes::kFormerAttempts));
-      if (note.exists(statements())) return;
+      if (planned_tables_.contains(table) || (has_table(statements(), "waybill_note") && note.exists(statements())))
+        return;
       const TableShape shape = rules.read(statements(), table);
       const ColumnShape* limit = shape.column("max_retry_count");
       if (limit == nullptr || is_application_owned(statements(), rules, shape)) return;
       // Any other default is the user's choice.
       if (are_equivalent_expressions(limit->default_value, former_default_attempts_of(table)))
-        change("change", "the default of max_retry_count in " + table + " to " + std::to_string(kDefaultAttempts),
-               [&] { set_default(table); });
+        change_default_attempts(table, set_default);
       note.add(statements(), former_attempts_note(highest_event_id(statements(), table)));
     });
 }

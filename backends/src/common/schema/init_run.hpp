@@ -52,6 +52,7 @@ class InitRun {
   [[nodiscard]] std::vector<MissingPart> schema_objects_to_create(std::vector<MissingPart> missing);
   /// Returns those of Waybill's tables of events that this run is about to create, or to finish creating.
   [[nodiscard]] std::vector<std::string> new_event_tables(std::size_t found, const DriftCheckRules& rules);
+  void change_default_attempts(const std::string& table, const std::function<void(const std::string&)>& set_default);
   void convert_existing_outbox(const DialectSteps& steps);
   void mend(TableDrift drift, const DialectSteps& steps);
   /// Gives the table's archive the columns that the application has added to the table.

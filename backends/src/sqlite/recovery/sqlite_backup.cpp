@@ -16,6 +16,7 @@
 #include "common/backups.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
+#include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill/detail/notes.hpp"
 
@@ -96,6 +97,16 @@ std::string rename_replaced_store(const std::string& path) {
   return is_there ? name : std::string{};
 }
 
+/// A backup without rules would get those of the replaced store, as if damage had cost it its own (sqlite_rules.hpp).
+void remove_copies_of_rules(const std::filesystem::path& path) {
+  const std::string name = path.filename().string() + "-rules";
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(path.parent_path(), ignored))
+    if (const std::string other = entry.path().filename(); other == name || other.starts_with(name + "-"))
+      if (StoreRules::from_note(read_small_file(entry.path())).find("recover") != nullptr)
+        std::filesystem::remove(entry.path(), ignored);
+}
+
 }  // namespace
 
 std::optional<std::string> backup_time(Statements& statements) { return notes::kBackup.find(statements); }
@@ -153,7 +164,10 @@ BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
   sqlite::inherit_owner_and_mode(path, draft.path());
   // Without `replace`, a store that has appeared meanwhile stays in its place, and commit() refuses.
   if (file.replace && sqlite::is_on_disk(path)) sqlite::require_not_open_elsewhere(path);
-  if (file.replace || !sqlite::is_on_disk(path)) facts.set_aside = sqlite::rename_replaced_store(path);
+  if (file.replace || !sqlite::is_on_disk(path)) {
+    facts.set_aside = sqlite::rename_replaced_store(path);
+    sqlite::remove_copies_of_rules(path);
+  }
   draft.commit();
   options.path = store.path;
   options.mode = OpenMode::create;  // The backup may have an older schema version.

@@ -146,7 +146,7 @@ bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, i
 }  // namespace
 
 Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspicion,
-                            const std::function<void()>& start_fresh) {
+                            const std::function<void(bool is_first)>& start_fresh) {
   const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
@@ -156,7 +156,7 @@ Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspic
   Recovery recovery;
   if (options.salvage) {
     recovery.wal_loss_description = save_copy_of_damaged_wal(path);
-    if (fs::exists(path) && salvage_if_damaged(options, path, last, suspicion)) start_fresh();
+    if (fs::exists(path) && salvage_if_damaged(options, path, last, suspicion)) start_fresh(true);
     return recovery;
   }
   // The rest is the quarantine. A file that is missing although a `PATH.corrupt-N` exists was moved away by a recovery
@@ -174,7 +174,7 @@ Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspic
       rename_store_files(path, recovery.damaged_file_path);
     }
   }
-  start_fresh();
+  start_fresh(recovery.damaged_file_path.empty() && recovery.last_event_id == 0);
   recovery.started_fresh_store = true;
   return recovery;
 }

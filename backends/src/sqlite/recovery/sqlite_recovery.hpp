@@ -31,8 +31,9 @@ enum class DamageSuspicion {
 /// `start_fresh` is called. That is also called for a file without any table, and for one that is missing because a
 /// power cut came after the move. All this happens under one lock, so that one process recovers and the others find a
 /// sound store. Damage that remains in the application's tables is recorded (known_damage()), and is not an error.
+/// `is_first` says that the fresh store replaces none that had events.
 /// Throws StorageError if the file can't be checked or made usable.
 [[nodiscard]] Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspicion,
-                                          const std::function<void()>& start_fresh);
+                                          const std::function<void(bool is_first)>& start_fresh);
 
 }  // namespace waybill::sqlite

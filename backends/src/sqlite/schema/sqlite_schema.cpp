@@ -178,8 +178,9 @@ std::string sqlite_schema_sql(const SqliteOptions& options) {
   }
   std::optional<sqlite::Connection> connection;
   const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
+  // The script needs no path, but the rules must be those of a file.
   text += backends::delivery_tables_sql(sqlite::driver_of(nullptr), "", options.table,
-                                        sqlite::option_rules(options).first_rules(options.path, {}), connect,
+                                        sqlite::option_rules(options).first_rules("any file", {}), connect,
                                         std::identity{});
   text += std::string(sql::sqlite::create_subscription_tables) + "\n\n";
   if (options.full_indexes) text += std::string(sql::sqlite::full_indexes) + "\n\n";

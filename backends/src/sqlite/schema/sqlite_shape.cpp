@@ -137,8 +137,10 @@ void add_inbox_default(Statements& statements) {
 void set_default_attempts(Statements& statements, const std::string& table) {
   const TableShape shape = read_table_shape(statements, table);
   const ColumnShape& column = *shape.column("max_retry_count");
-  const std::string definition = backends::replaced_everywhere(
-      column.definition, backends::former_default_attempts_of(table), std::to_string(kDefaultAttempts));
+  std::string definition = column.definition;
+  const std::string former = backends::former_default_attempts_of(table);
+  definition.replace(definition.find(former, backends::to_lower_ascii(definition).find("default")), former.size(),
+                     std::to_string(kDefaultAttempts));
   const std::string create =
       backends::replaced_everywhere(create_statements_of(statements, table).front(), column.definition, definition);
   statements.driver().execute(
