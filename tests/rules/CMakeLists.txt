@@ -2,7 +2,15 @@
 if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_HTTP)
   add_test(NAME rules.command COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_test.py)
   add_test(NAME rules.deletion COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/deletion_test.py)
-  set_tests_properties(rules.command rules.deletion PROPERTIES
+  set(quick rules.deletion)
+  foreach(script IN ITEMS creation upgrade)
+    foreach(kind IN ITEMS Sqlite Mysql Postgres)
+      string(TOLOWER rules.${script}.${kind} name)
+      add_test(NAME ${name} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${script}_test.py -k On${kind})
+      list(APPEND quick ${name})
+    endforeach()
+  endforeach()
+  set_tests_properties(rules.command ${quick} PROPERTIES
     ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600)
-  waybill_quick(rules.deletion)
+  waybill_quick(${quick})
 endif()
