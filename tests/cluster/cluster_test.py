@@ -78,13 +78,15 @@ class GaleraNodes(OnCluster):
         events, here = Events(aggregates=1, payload=EVENTS.payload), store_of(self.here)
         events.put(store_of(self.there), range(50))
         events.put(here, [50])
-        lines = waybill("relay", here, "--to", "stdout:?format=payload", "--order", "aggregate", "--drain").stdout
+        lines = waybill("relay", here, "--to", "stdout:?format=payload", "--drain").stdout
         self.assertEqual([json.loads(line)["n"] for line in lines.splitlines()], list(range(51)))
 
     def test_relays_that_conflict_deliver_once_in_order_and_count_no_attempt(self):
         before, events = self.cluster.conflicts(), 0
         with contextlib.ExitStack() as stack:
-            relays = start_relays(stack, self.folder / "conflicts", self.cluster.nodes, "--batch=10")
+            # Write-once relays divide the events among themselves, and so hardly ever conflict.
+            relays = start_relays(stack, self.folder / "conflicts", self.cluster.nodes, "--batch=10",
+                                  "--write-once=false")
             while self.cluster.conflicts() < before + 30 and events < 20_000:
                 EVENTS.put(store_of(self.here), range(events, events + 500), "--batch=500")
                 events += 500
@@ -121,7 +123,7 @@ class GaleraNodes(OnCluster):
         return urls[0]
 
     def test_first_runs_of_init_on_all_nodes_at_once_succeed(self):
-        for options in ({}, {"preset": "production", "time_zone": "Europe/Berlin"}):
+        for options in ({}, {"time_zone": "Europe/Berlin"}):
             url = self.init_everywhere(**options)
             EVENTS.put(url, range(3))
             self.assertEqual(waybill("relay", url, "--to", "stdout:", "--drain").stdout.count("\n"), 3)
@@ -130,7 +132,7 @@ class GaleraNodes(OnCluster):
         url = self.init_everywhere(
             "CREATE TABLE outboxevent (id VARCHAR(36) PRIMARY KEY, aggregatetype TEXT, aggregateid TEXT, type TEXT, "
             "payload TEXT)", "INSERT INTO outboxevent SELECT seq, 'ORDER', seq, 'PAID', '{}' FROM seq_1_to_500",
-            table="debezium", preset="production")
+            table="debezium")
         self.assertEqual(waybill("relay", url, "--to", "stdout:", "--drain").stdout.count("\n"), 500)
 
     def test_init_takes_over_the_lease_left_by_a_killed_init(self):

@@ -21,7 +21,7 @@ WITH_PATH = ["env", f"PATH={Path(__file__).resolve().parent}:{os.environ['PATH']
 
 
 def store_of(node):
-    return changed(node.socket_url, indexes="lean", attempts=1_000_000)
+    return changed(node.socket_url, attempts=1_000_000)
 
 
 def wait_until(what, condition):

@@ -39,6 +39,21 @@ class EventsInRuns(Events):
 EVENTS = EventsInRuns(aggregates=1000 * LANES, payload='{"n":%d}')
 
 
+class WriteOnceAudit(LeaseAudit):
+    """A write-once relay leaves a row as it is while it delivers the event, so a repetition has the same version."""
+
+    def _explain(self, number, earlier, later):
+        if earlier.version != later.version:
+            return super()._explain(number, earlier, later)
+        first, second = sorted((earlier, later), key=lambda claim: claim.time)
+        causes = [strike for strike in self.strikes
+                  if strike.begin - self.lease <= first.time <= strike.end and strike.begin <= second.time]
+        if not causes or first.time == second.time:
+            return self.faults["repeated without a reason"].append(number)
+        own = [strike for strike in causes if strike.node == first.relay]
+        self.explained[(own or causes)[0], first.relay] += 1
+
+
 def start_writer(stack, nodes):
     """One lane uses `waybill put`, and the others plain SQL as docs/reference/mysql.md says."""
     def insert(session, numbers):
@@ -151,7 +166,7 @@ class Trial:
             if outcome == "expire":
                 expiries[int(event_no[1:])].append(moment.replace(tzinfo=UTC).timestamp())
         judge = self.relays.judge
-        audit = LeaseAudit(judge, self.strikes, expiries, self.options.lease)
+        audit = WriteOnceAudit(judge, self.strikes, expiries, self.options.lease)
         faults = judge.verdict(range(events)) + describe(audit.faults)
         expired = sum(map(len, expiries.values()))
         if any(rows != totals[0] for rows in totals):
