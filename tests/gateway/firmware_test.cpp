@@ -59,7 +59,7 @@ TEST_CASE("new firmware reads old events using a field's default, and unreadable
 }
 
 TEST_CASE("in the test kit, events that old handlers can't process are delivered after an upgrade") {
-  testing::TestRelay relay({.preset = "production"});
+  testing::TestRelay relay;
   HandlerMap handlers;
   handlers.add([](const StrictReading&) {});
   relay.destination().pass_to(make_handler_transport(handlers));

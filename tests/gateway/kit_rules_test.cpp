@@ -73,8 +73,8 @@ std::string story_of(const std::string& url, const RuleValues& changes) {
 
 TEST_CASE("a full store in memory keeps the events that a SQLite store keeps") {
   const std::string query =
-      GENERATE("?preset=device&max_events=3", "?preset=production&max_events=3",
-               "?preset=device&max_events=3&on_full=reject", "?max_events=3&on_full=drop_oldest&drop_order=x.*",
+      GENERATE("?preset=device&max_events=3", "?max_events=3", "?preset=device&max_events=3&on_full=reject",
+               "?max_events=3&on_full=drop_oldest&drop_order=x.*",
                "?preset=device&max_events=3&drop_order=alarm.test,debug.*,*,alarm.*");
   const RuleValues changes =
       GENERATE(RuleValues{}, RuleValues{{"max_events", "2"}}, RuleValues{{"preset", "production"}},
@@ -85,8 +85,8 @@ TEST_CASE("a full store in memory keeps the events that a SQLite store keeps") {
         story_of("sqlite:" + (folder.path() / "a.db").string() + query + "&synchronous=normal&reserve=0", changes));
 }
 
-TEST_CASE("the test kit applies a preset's ordering, retry delays and handling of dead events") {
-  const std::string preset = GENERATE("production", "device");
+TEST_CASE("the test kit keeps the order, retries, and handles dead events as a real store does") {
+  const std::string preset = GENERATE("", "device");
   Kit kit({.preset = preset});
   kit.destination.fail_next(1);
   for (const char* number : {"a1", "a2"}) kit.append(number);
@@ -99,8 +99,8 @@ TEST_CASE("the test kit applies a preset's ordering, retry delays and handling o
   CHECK(kit.relay.dead() == Numbers{"a3"});
 }
 
-TEST_CASE("with a preset, the test kit loses no event to a destination that fails them all") {
-  Kit kit({.preset = "production", .rules = {{"retry", "1m"}}});
+TEST_CASE("the test kit loses no event to a destination that fails them all") {
+  Kit kit({.rules = {{"retry", "1m"}}});
   kit.destination.answer_with([](const Event&) { return Outcome::retry("500"); });
   for (char sensor = 'a'; sensor <= 't'; ++sensor) kit.append({sensor});
   kit.relay.run_for(1h);
@@ -141,7 +141,7 @@ TEST_CASE("the test kit applies changed retention rules, and archives and purges
 TEST_CASE("the test kit works on a program's own store, with its rules and its other connections") {
   const TempDir folder;
   const std::string file = folder.path() / "a.db";
-  const auto store = init_store("sqlite:" + file + "?preset=production").connect();
+  const auto store = init_store("sqlite:" + file).connect();
   (void)store->append(std::vector{reading("a1"), reading("a2")});
   SQLite::Database database(file, SQLite::OPEN_READWRITE);
   {
