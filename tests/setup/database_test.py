@@ -1,6 +1,7 @@
 """What `waybill setup` finds in each kind of database. The argument names the class to run."""
 
 import contextlib
+import json
 import sys
 import unittest
 from pathlib import Path
@@ -43,6 +44,28 @@ class AnyDatabase(Newcomer):
         self.follow(answer["next"][0])
         again = self.set_up(self.url, "stdout:", "--force")["findings"]
         self.assertEqual(again["preset"]["detail"], "production, which the store has already")
+
+    def make_older_store(self):
+        """It has no rules, and an event that finished years ago."""
+        store = ("--store", self.url)
+        self.waybill("init", *store)
+        self.waybill("rules", *store, "preset=")
+        self.waybill("put", *store, stdin=json.dumps(json.loads(EVENT) | {"create_time": "2020-01-01T00:00:00Z"}))
+        sql(self.url, "UPDATE biz_outbox_event SET publish_status = 2, update_time = create_time")
+
+    def assert_setup_keeps_the_history(self):
+        """On SQLite, a route to MQTT would make a new store a device's."""
+        answer = self.set_up(self.url, f"mqtt://127.0.0.1:{self.closed_port()}/orders")
+        self.assertEqual((answer["preset"], self.settings().get("preset"), answer["findings"].get("retention")),
+                         ("", None, None))
+        self.follow(answer["next"][0])
+        self.assertRegex(self.waybill("rules", "-c", "waybill.toml").stdout, r"\npurge-after +never +not set")
+        self.waybill("relay", "--store", self.url, "--to", "stdout:", "--drain")
+        self.assertEqual(sql(self.url, "SELECT event_no FROM biz_outbox_event"), [("E1",)])
+
+    def test_the_file_for_an_older_store_without_rules_deletes_nothing(self):
+        self.make_older_store()
+        self.assert_setup_keeps_the_history()
 
     def test_a_table_with_a_status_is_found_and_polled(self):
         self.create("outbox", LOCAL_MESSAGES, LOCAL_ROW)
@@ -114,6 +137,20 @@ class Sqlite(AnyDatabase):
         self.waybill("init", "--store", self.url, "--preset", "device")
         self.assertEqual(self.set_up(self.url)["preset"], "device")
         self.assertEqual(self.set_up(self.url, "stdout:", "--force", "--preset", "production")["preset"], "production")
+
+    def undo_last_migration(self):
+        sql(self.url, "DELETE FROM waybill_schema WHERE version = (SELECT MAX(version) FROM waybill_schema)")
+        sql(self.url, "DROP TABLE waybill_attempt")
+
+    def test_the_file_for_an_older_store_of_an_earlier_format_deletes_nothing(self):
+        self.make_older_store()
+        self.undo_last_migration()
+        self.assert_setup_keeps_the_history()
+
+    def test_setup_reports_the_preset_of_an_older_store_of_an_earlier_format(self):
+        self.waybill("init", "--store", self.url, "--preset", "device")
+        self.undo_last_migration()
+        self.assertEqual(self.set_up(self.url)["preset"], "device")
 
     def test_a_file_that_is_no_database_is_refused(self):
         (self.folder / "shop.db").write_text("These are my notes. " * 100)

@@ -25,8 +25,7 @@ class Files(Newcomer):
         self.assertTrue(said.endswith("  waybill init -c waybill.toml\n  waybill relay -c waybill.toml\n"), said)
         self.assertRegex(said, "method +poll the table: ")
         self.assertEqual(self.files(), ["waybill.toml"])
-        self.assertEqual(self.settings(),
-                         {"preset": "production", "store": f"sqlite:{self.folder}/a.db", "route": [{"to": "stdout:"}]})
+        self.assertEqual(self.settings(), {"store": f"sqlite:{self.folder}/a.db", "route": [{"to": "stdout:"}]})
 
     def test_no_file_is_replaced_by_setup_without_force(self):
         secret = ("setup", "--store", STORE, "--to", f"http://127.0.0.1:{self.closed_port()}/?bearer_token={TOKEN}")

@@ -22,12 +22,12 @@ class Journey(Newcomer):
         run(BROKER_SERVER, "topic", folder, "orders")
         return url, lambda: run(BROKER_SERVER, "read", folder, "orders").stdout.splitlines()
 
-    def travel(self, store, to, read, preset):
+    def travel(self, store, to, read, preset=None):
         """The application inserts a row once the three commands have run."""
         said = self.waybill("setup", "--store", store, "--to", to).stdout
         self.assertNotRegex(said, "(?m)^(warning|error)")
         self.assertRegex(said, "destination .* connected; nothing was sent")
-        self.assertEqual((self.settings()["preset"], read()), (preset, []))
+        self.assertEqual((self.settings().get("preset"), read()), (preset, []))
         self.assertNotIn(":waybill@", (self.folder / "waybill.toml").read_text())
         init, relay = said.splitlines()[-2:]
         self.follow(init)
@@ -48,15 +48,14 @@ class Journey(Newcomer):
 class MysqlToKafka(Journey):
     def test_setup_init_and_relay_deliver_from_mysql_to_kafka(self):
         server = Server.of(self.stack, "mysql9", "--default-time-zone=+08:00").start()
-        self.travel(server.url, *self.start_broker("kafka"), "production")
+        self.travel(server.url, *self.start_broker("kafka"))
 
 
 class PostgresToWebhook(Journey):
     def test_setup_init_and_relay_deliver_from_postgres_to_a_webhook(self):
         server = Server.of(self.stack, "postgres").start()
         receiver = self.enterContext(Receiver())
-        self.travel(server.url, f"{receiver.url}/hook?code=a%2Bb", lambda: [one.body for one in receiver.requests],
-                    "production")
+        self.travel(server.url, f"{receiver.url}/hook?code=a%2Bb", lambda: [one.body for one in receiver.requests])
         self.assertEqual(receiver.requests[0].path, "/hook?code=a%2Bb")
 
 

@@ -1,4 +1,4 @@
-"""Advice leads to a store with a preset, and `show` and the log say only what is known, when it happens."""
+"""Advice leads to a store with the right rules, and `show` and the log say only what is known, when it happens."""
 
 import json
 import re
@@ -18,7 +18,7 @@ class Advice(Newcomer):
         done = self.waybill(*words, status=None)
         self.follow(re.search("waybill init --store .*", done.stdout + done.stderr)[0])
 
-    def test_the_init_command_suggested_for_a_missing_or_empty_store_includes_a_preset(self):
+    def test_the_init_command_suggested_for_a_missing_or_empty_store_gives_it_the_preset_that_suits_it(self):
         for verb, options, is_there, preset in [("stats", "", False, "production"), ("doctor", "", True, "production"),
                                                 ("stats", "?profile=device", False, "device")]:
             with self.subTest(verb=verb, options=options):
@@ -29,20 +29,12 @@ class Advice(Newcomer):
                 self.follow_advice(verb, "--store", "sqlite:a.db" + options)
                 self.assertEqual(self.preset(), preset)
 
-    def test_the_init_command_suggested_for_a_dropped_outbox_table_sets_no_preset(self):
+    def test_the_init_command_suggested_for_a_dropped_outbox_table_gives_an_older_store_no_preset(self):
         self.waybill("init", *STORE)
+        self.waybill("rules", *STORE, "preset=")
         subprocess.run(["sqlite3", self.folder / "a.db", "DROP TABLE biz_outbox_event"], check=True)
         self.follow_advice("stats", *STORE)
         self.assertIsNone(self.preset())
-
-    def test_creating_a_store_without_a_preset_prints_which_features_are_off(self):
-        for words in ("relay", "--to", "stdout:", "--drain", "--create-tables"), ("init",):
-            said = self.waybill(*words, *STORE).stderr
-            self.assertIn("without a preset: no order, only five attempts, no purging", said)
-        self.waybill("rules", *STORE, "order=aggregate")
-        self.assertIn("without a preset: only five attempts, no purging", self.waybill("init", *STORE).stderr)
-        self.follow(re.search("`(waybill init .*)`", said)[1])
-        self.assertNotIn("without", self.waybill("init", *STORE).stderr)
 
     def test_a_preset_key_inside_a_route_section_is_refused_with_advice_to_move_it_to_the_top(self):
         (self.folder / "waybill.toml").write_text('store = "sqlite:a.db"\n[[route]]\nto = "stdout:"\npreset = "device"')
@@ -52,7 +44,7 @@ class Advice(Newcomer):
 class Reports(Newcomer):
     def setUp(self):
         super().setUp()
-        self.waybill("init", *STORE, "--preset", "production")
+        self.waybill("init", *STORE)
 
     def start_relay(self, *words):
         log = self.stack.enter_context((self.folder / "log").open("w"))

@@ -9,12 +9,14 @@
 
 #include "waybill/backends/survey.hpp"
 
+#include "common/schema/first_notes.hpp"
 #include "common/schema/schema.hpp"
 #include "common/times/time_zone.hpp"
 #include "survey/connector_slot.hpp"
 #include "survey/outbox_table.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/log.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/rules.hpp"
 
@@ -218,14 +220,22 @@ class Survey {
            {}});
   }
 
+  [[nodiscard]] StoreRules rules_in_note() const {
+    backends::Statements& statements = database_->statements();
+    const std::string name = backends::note_name_for(statements.driver(), outbox_.name, notes::kRules);
+    return backends::tolerating({ErrorCode::denied, ErrorCode::schema},
+                                [&] { return notes::kRules.with_name(name).read(statements); });
+  }
+
   void add_privilege_findings() {
     // An account that may not see Waybill's tables can't tell, and learns below what it lacks.
     const bool is_ready =
         backends::tolerating({ErrorCode::denied}, [&] { return !database_->needs_init(url_, context_); });
     const auto open = [&] { return stores_.open(url_.to_string(), context_); };
     const auto store = is_ready ? open() : backends::tolerating({ErrorCode::denied, ErrorCode::schema}, open);
-    result_.has_store = store != nullptr;
-    if (store) result_.preset = read_rules(*store).value("preset");
+    // A store of an earlier format can't be opened before `init`, and has a history all the same.
+    result_.has_store = store || (outbox_.is_existing_table ? outbox_.has_delivery_table : outbox_.table_exists);
+    if (result_.has_store) result_.preset = (store ? read_rules(*store) : rules_in_note()).value("preset");
     if (is_ready) {
       for (Finding& finding : store->diagnose())
         if (finding.name == "rights") add(std::move(finding));

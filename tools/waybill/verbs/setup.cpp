@@ -197,9 +197,7 @@ class SetupJob {
     } else if (!stored.empty()) {
       preset = stored;
       why = "which the store has already";
-    } else if (choices_.database.has_store ||
-               (choices_.database.is_applications_table && !choices_.database.follows_log &&
-                choices_.database.table_name == "biz_outbox_event")) {
+    } else if (choices_.database.has_store) {
       preset.clear();
       findings_.push_back(
           {Finding::Level::ok, "preset", "none, so that no event of the existing table is deleted", {}});

@@ -34,7 +34,7 @@ struct DatabaseSurvey {
   std::string reason{};             ///< One sentence says why the table is polled, or the log followed.
   std::vector<Finding> findings{};  ///< After an error among them, no relay could work.
   Takeover takeover{Takeover::none};
-  bool has_store{false};        ///< An `init` has run for this table, so the next one gives it no preset unasked.
+  bool has_store{false};        ///< The table is in use as a store, so `init` gives it no preset unasked.
   bool has_integer_key{false};  ///< The aggregate's id is an integer column.
 };
 
