@@ -13,8 +13,7 @@ COMMANDS = set(re.findall(r"`waybill ([^`…]*)`", PAGES))
 ONLY_READS = re.compile(r"(check|doctor|list|show|stats|who)\b(?! --(at|from))|relay --check|init --dry-run")
 # The pages only mention these, or other tests follow them (README.md).
 NOT_HERE = {"relay", "serve", "consume", "put", "subscribe", "keygen", "reconcile", "try", "retry", "cancel", "show",
-            "consume --forget NAME", "check --at ADDRESS", "doctor --from URL", "consume URL --store STORE --adopt",
-            "init --preset production"}
+            "consume --forget NAME", "check --at ADDRESS", "doctor --from URL", "consume URL --store STORE --adopt"}
 CHECK = "waybill check --age-warn 1us --down-warn 1us"
 
 
@@ -87,6 +86,12 @@ class Operator(Shop):
 
     def scheduled(self):
         self.put(next_retry_time="2200-01-01T00:00:00Z")
+        self.start()
+
+    def fast_clock(self):
+        """An event that is due at its writer's "now" is not scheduled, so it holds up its aggregate."""
+        ahead = (datetime.now(UTC) + timedelta(hours=1)).isoformat()
+        self.put(create_time=ahead, next_retry_time=ahead)
         self.put()
         self.start()
         self.see('"kind":"blocked"')
@@ -223,9 +228,9 @@ RUNBOOKS = [
     Case("too_large", "rules max_bytes=SIZE"),
     Case("too_large caught_up", "purge --older-than AGE"),
     Case("altered", "init"),
-    Case("no_file", "init --store sqlite:x.db --preset production"),
+    Case("no_file", "init --store sqlite:x.db"),
 ]
-OF_CHECK = [Case("scheduled", "send"), Case("paused", "resume"), Case("subscribe paused", "subscriptions"),
+OF_CHECK = [Case("fast_clock", "send"), Case("paused", "resume"), Case("subscribe paused", "subscriptions"),
             *(Case(way + fault, verb) for way in ("", "subscribe ")
               for fault, verb in (("down", "try"), ("failing", "retry"), ("blocked", "retry")))]
 

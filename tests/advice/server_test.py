@@ -11,7 +11,7 @@ from shop import PAGES, Shop, add_tests
 from testkit import LOG_OPTIONS, Server, changed, eventually, steps_of
 
 PUBLISH = "CREATE PUBLICATION theirs FOR TABLE outboxevent"
-RELAY = "waybill relay --to stdout:?format=payload --sources"
+RELAY = "waybill relay --to stdout:?format=payload"
 
 
 def restart(shop):
@@ -80,7 +80,7 @@ class OwnServer(Shop):
     def open_log(self):
         self.create("no-status")
         self.follow_log()
-        self.shell("waybill init --preset production")
+        self.shell("waybill init")
 
     def read_some_log(self):
         self.open_log()
@@ -109,8 +109,7 @@ class OwnServer(Shop):
             restart(self)
         self.assertEqual(self.advice(name), [])
         for _ in range(2):  # A source reads the table first, and then the log.
-            relay = "waybill relay --to stdout:?format=payload" + " --sources" * is_of_log
-            self.assertEqual(self.drain(relay), self.written[-2:])
+            self.assertEqual(self.drain(RELAY), self.written[-2:])
             self.write()
         if is_of_log:
             self.shell("waybill consume --remove")
@@ -127,7 +126,7 @@ class OwnServer(Shop):
 
     def test_after_the_store_file_is_lost_the_command_in_the_error_lets_a_new_store_follow_the_log(self):
         self.read_some_log()
-        self.do("DELETE FROM outboxevent", "rm events.db*", "waybill init --preset production", Shop.write)
+        self.do("DELETE FROM outboxevent", "rm events.db*", "waybill init", Shop.write)
         self.values = {"URL": shlex.quote(changed(self.url, table="debezium")), "STORE": self.store()}
         command, = steps_of(self.shell(f"{RELAY} --drain", status=None).stderr)
         self.assertIn(f"`{command}`", PAGES)

@@ -1,4 +1,4 @@
-"""An application with a store under a preset, and its operator, who does what is printed."""
+"""An application with a store, and its operator, who does what is printed."""
 
 import json
 import os
@@ -110,7 +110,7 @@ class Shop(unittest.TestCase):
     def open(self, table="own"):
         self.create(table)
         self.configure()
-        self.shell("waybill init --preset production")
+        self.shell("waybill init")
 
     def store(self):
         return self.login + ("&" if "?" in self.login else "?") + self.option if self.option else self.login

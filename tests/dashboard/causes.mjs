@@ -126,6 +126,7 @@ export async function badMorning(context) {
   const made = (_, at) =>
     event(at, {
       event_no: `GH-${at}`,
+      aggregate_id: String(1000 + at),
       event_type: `KIND_${at % 10}`,
       topic: at % 3 ? "github.pull_request" : "github.issues",
       max_retry_count: 1,

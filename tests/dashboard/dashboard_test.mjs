@@ -29,6 +29,7 @@ const kPhone = { viewport: { width: 375, height: 750 }, hasTouch: true, isMobile
 
 before(async () => {
   waybill("init");
+  waybill("rules", ["dead-head=skip"]); // The tests share the store, and its few aggregates.
   const dead = (number) => event(number, { topic: "bad", max_retry_count: 1, event_type: "REFUND" });
   put([1, 2, 3, 4].map(dead));
   put([event(10, { event_payload: { text: "<img src=x onerror=alert(1)>", deep: { list: [1, { a: null }] } } })]);

@@ -15,12 +15,14 @@ const waybill = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "-
 let numbers = 0;
 function putForEachRoute(count) {
   const events = kRoutes.flatMap((topic) =>
-    Array.from({ length: count }, () => event(++numbers, { topic, event_payload: { order: `A-${numbers}` } })),
+    Array.from({ length: count }, () =>
+      event(++numbers, { topic, aggregate_id: String(numbers), event_payload: { order: `A-${numbers}` } }),
+    ),
   );
   waybill(["put"], events.map((one) => JSON.stringify(one) + "\n").join(""));
 }
 
-const routeForEachName = (receiver) => kRoutes.map((name) => `--to=${name}=${receiver}/${name}`);
+const routeForEachName = (receiver) => kRoutes.map((name) => `--to=${name}=${receiver}/${name}?reject_on=422`);
 
 /** Starts a relay whose routes end at one receiver, which answers with `await statuses[route]` or else 204. */
 async function startRelay(context, statuses, store = kStore, routesTo = routeForEachName) {
@@ -78,10 +80,10 @@ export async function oneAddressDown(context) {
   await close(page);
 }
 
-/** Serves a new store with the preset production. `routesTo` also gets a function that runs commands on it. */
+/** Serves a new store. `routesTo` also gets a function that runs commands on it. */
 async function startShop(context, store, statuses, routesTo) {
   const command = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
-  command(["init", "--preset", "production"]);
+  command(["init"]);
   await startRelay(context, statuses, store, (receiver) => routesTo(receiver, command));
   const server = new Server(store);
   await server.start();
@@ -138,7 +140,6 @@ export async function flowOfEvents(context) {
   const pages = { en: await open("", { server }), zh: await open("", { server, locale: "zh-CN" }) };
   const page = pages.en;
   await see(page, "header", kStore);
-  waybill(["rules", "preset=production", "order=", "retry_on=", "on-failing="]); // The faults below need these unset.
   await see(page, ".stage", /preset production/);
   for (const name of kRoutes) await see(page, ".stage", new RegExp(`${name}.*up.*backlog 0 · 100% succeed`));
   assert.equal(await page.locator(".stage.bad, .stage.warning").count(), 0);

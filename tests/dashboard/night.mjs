@@ -80,7 +80,7 @@ async function startHook(context) {
 
 function startRelay(context, { url }) {
   const routes = {
-    order: `to = "${url}/orders"\nname = "shop"`,
+    order: `to = "${url}/orders?reject_on=422"\nname = "shop"`,
     gone: 'to = "exec:./missing"',
     held: 'to = "exec:true"',
     slow: 'to = "exec:true"\nrate = "1/h"',
@@ -90,7 +90,7 @@ function startRelay(context, { url }) {
   writeFileSync(join(folder, "night.toml"), sections.join(""));
   waybill(["pause", "--config", "night.toml", "--reason", "moving house", "held"]);
   const words = ["relay", "--store", kStore, "--config", "night.toml", "--owner", "edge", "--partitions"];
-  words.push(..."--order aggregate --retry 1h --lease 10m --poll 100ms --allow-destination exec:false".split(" "));
+  words.push(..."--retry 1h --lease 10m --poll 100ms --allow-destination exec:false".split(" "));
   const relay = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
   context.after(() => relay.kill("SIGKILL"));
   return relay;
@@ -232,6 +232,7 @@ async function faultOfTable(page, server) {
 /** @param {import("node:test").TestContext} context */
 export async function night(context) {
   waybill(["init"]);
+  waybill(["rules", "write-once=no"]); // Only a claim shows who is delivering an event.
   waybill(["subscriptions", "add", "books", "--to", "exec:false", "--topic", "held", "--attempts", "1"]);
   put("order", ["R1", "R2", "D1", "D2"]);
   put("order", ["S1", "U1"], kTomorrow);

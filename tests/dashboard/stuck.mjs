@@ -80,7 +80,8 @@ export async function writeOnce(context) {
   const store = "sqlite:once.db";
   const waybill = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
   waybill(["init"]);
-  const relays = [["usual"], ["once", "--write-once", "--order", "aggregate"]].map(([owner, ...flags]) => {
+  waybill(["rules", "preset="]); // Only in a store without rules can relays differ in their order.
+  const relays = Object.entries({ usual: ["--order", "none"], once: ["--write-once"] }).map(([owner, flags]) => {
     const words = ["relay", "--store", store, "--owner", owner, "--to", "other=exec:true", ...flags];
     const child = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
     context.after(() => child.kill("SIGKILL"));

@@ -22,9 +22,9 @@ class Connections(unittest.TestCase):
         admin(f"CREATE DATABASE {self.database}")
         self.url = changed(server.url, database=self.database)
 
-    def start(self, *preset):
+    def start(self):
         """As a client package does, but maintenance begins at once and is frequent."""
-        waybill("init", self.url, *preset)
+        waybill("init", self.url)
         self.relay = self.enterContext(subprocess.Popen(
             [WAYBILL, "relay", "--handlers", "--upkeep-every", "100ms"], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         self.addCleanup(self.relay.kill)
@@ -75,7 +75,7 @@ class Connections(unittest.TestCase):
         eventually(stays_calm, lambda: f"3 open connections and no new one, not {seen}")
 
     def test_an_idle_relay_keeps_three_database_connections(self):
-        self.start("--preset", "production")
+        self.start()
         self.handle_an_event()
         self.assert_three_that_stay()
 
@@ -107,7 +107,7 @@ class Connections(unittest.TestCase):
     def test_many_routes_and_subscriptions_share_a_few_connections_also_after_failures(self):
         routes, customers = 40, 30
         receiver = self.enterContext(Receiver())
-        waybill("init", self.url, "--preset", "production")
+        waybill("init", self.url)
         for n in range(customers):
             waybill("subscriptions", self.url, "add", f"c{n}", "--to", f"{receiver.url}/c{n}", "--topic", f"t{n}")
         # Every fourth route only leaves its events to the subscriptions, and asks the store whether there are any.

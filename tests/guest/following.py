@@ -14,7 +14,6 @@ class FollowedLife(Life):
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.relay.words.append("--sources")
         self.followed = None  # The URL of the source that has a position.
 
     def live(self, server, replicating):

@@ -20,7 +20,7 @@ class Frozen(unittest.TestCase):
         self.name = unique_name()
         server.sql(f"CREATE DATABASE {self.name}")
         self.url = changed(server.url, database=self.name)
-        waybill("init", self.url, "--preset", "production")
+        waybill("init", self.url)
         self.sql = self.enterContext(Session(self.url))
         self.sql.each("CREATE TABLE gate (n int)", "INSERT INTO gate VALUES (0)")
         self.events = Events()

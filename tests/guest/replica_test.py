@@ -55,7 +55,7 @@ class Replica(unittest.TestCase):
                     else self.replica.socket_url)
         self.running = stack.enter_context(ExitStack())
         url = self.primary.url
-        waybill("init", url, "--preset", "production")
+        waybill("init", url)
         Events(aggregates=100).put(url, range(8))
         sql(url, "UPDATE biz_outbox_event SET publish_status = 2, create_time = '2020-01-01', "
                  "update_time = '2020-01-01' WHERE event_no < 'E5'")

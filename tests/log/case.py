@@ -89,8 +89,8 @@ class Case(unittest.TestCase):
     def drain(self, store=FILE, *words, status=0, **options):
         """Returns the events that one run delivers, and keeps its log in `said`."""
         source = words or ("--from", self.url(**options))
-        done = self.waybill("relay", *source, "--store", store, "--to", "stdout:?format=event", "--order", "aggregate",
-                            "--drain", status=status)
+        done = self.waybill("relay", *source, "--store", store, "--to", "stdout:?format=event", "--drain",
+                            status=status)
         self.said = done.stderr
         return [json.loads(line) for line in done.stdout.splitlines()]
 
@@ -116,8 +116,8 @@ class Case(unittest.TestCase):
             return status
 
         receiver = self.stack.enter_context(Receiver(take, keeps=False))
-        return self.start("relay", "--from", self.url(**options), "--store", store, "--order", "aggregate",
-                          "--to", receiver.url + "?mode=structured", *words)
+        return self.start("relay", "--from", self.url(**options), "--store", store,
+                          "--to", receiver.url + "?mode=structured&reject_on=400", *words)
 
     def stop(self, process):
         process.send_signal(signal.SIGTERM)

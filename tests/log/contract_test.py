@@ -170,11 +170,11 @@ class Source(Case):
         self.assertEqual(self.arrived, [1, 2])
         self.assertNotIn("may be lost", self.log())
 
-    def test_relay_reads_the_sources_in_its_configuration_file_only_with_the_sources_flag(self):
+    def test_relay_reads_the_sources_in_its_configuration_file_unless_told_not_to(self):
         (self.folder / "waybill.toml").write_text(f'[[source]]\nurl = "{self.url()}"\n')
         self.insert([1])
-        self.assertEqual(self.drain(FILE, "--config", "waybill.toml"), [])
-        self.assertEqual(len(self.drain(FILE, "--config", "waybill.toml", "--sources")), 1)
+        self.assertEqual(self.drain(FILE, "--config", "waybill.toml", "--sources=false"), [])
+        self.assertEqual(len(self.drain(FILE, "--config", "waybill.toml")), 1)
         self.assertIn("log-rights", self.waybill("doctor", "--config", "waybill.toml", status=None).stdout)
 
     def test_a_position_saved_for_another_server_is_refused_until_consume_adopt_is_run(self):
@@ -273,7 +273,7 @@ class StraightThrough(Case):
         (self.folder / "waybill.toml").write_text(
             f'[[store]]\nname = "shop"\nurl = "memory:"\n[[store.source]]\nurl = "{self.url()}"\n')
         self.insert([1])
-        self.start("relay", "--config", "waybill.toml", "--sources", "--to", "stdout:", "--listen", "127.0.0.1:0")
+        self.start("relay", "--config", "waybill.toml", "--to", "stdout:", "--listen", "127.0.0.1:0")
         port = self.wait(lambda: re.search(r"on port (\d+)", self.log()))[1]
 
         def has_all():

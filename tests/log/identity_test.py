@@ -14,7 +14,7 @@ class Identity(ShardCase):
         (self.folder / "source.toml").write_text("".join(
             f'[[source]]\nurl = "{url}"\n[source.table]\nname = "shop"\n'
             f'columns = {{aggregate_id = "aggregateid", event_payload = "payload"{more}\n' for url in urls))
-        return "--config", "source.toml", "--sources"
+        return "--config", "source.toml"
 
     def test_equal_ids_of_shards_and_after_truncate_are_delivered_in_order(self):
         self.create("shop_1", "shop_2")

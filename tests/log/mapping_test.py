@@ -27,7 +27,7 @@ class Mapping(Case):
         (self.folder / "source.toml").write_text(source + ("[source.table]\n" + table if table else ""))
 
     def follow(self, store=FILE):
-        return self.drain(store, "--config", "source.toml", "--sources")
+        return self.drain(store, "--config", "source.toml")
 
     def compare(self, table, write, count, *also, **options):
         def content(events):
@@ -285,13 +285,13 @@ class Values(Case):
             config += (f'[[source]]\nurl = "{self.url(table=None)}"\n[source.table]\nname = "t{number}"\n'
                        f'columns = {{{columns}}}\nconstants = {{content_type = "x/y"}}\n')
         (self.folder / "source.toml").write_text(config)
-        self.drain(FILE, "--config", "source.toml", "--sources")
+        self.drain(FILE, "--config", "source.toml")
         self.sql("SET TIME ZONE 'UTC'" if IS_POSTGRES else "SET time_zone = '+00:00'")
         for number, group in enumerate(groups):
             for row in range(count):
                 values = ["NULL" if (row + at) % 7 == 6 else types[name]() for at, name in enumerate(group)]
                 self.sql(f"INSERT INTO t{number} VALUES ({row}, '[1]', {', '.join(values)}, 'end')")
-        events = {one["event_no"]: one for one in self.drain(FILE, "--config", "source.toml", "--sources")}
+        events = {one["event_no"]: one for one in self.drain(FILE, "--config", "source.toml")}
         for number, group in enumerate(groups):
             for at, name in enumerate(group):
                 cast = f"CAST(c{at}{' + 0' * name.startswith('bit')} AS {'text' if IS_POSTGRES else 'char'})"

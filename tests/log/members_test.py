@@ -113,7 +113,7 @@ class Times(ShardCase):
         (self.folder / "source.toml").write_text(
             f'[[source]]\nurl = "{self.url(table=None, time_zone="UTC", **SHARDS)}"\n[source.table]\nname = "shop"\n'
             'columns = {event_payload = "body", create_time = "made"}')
-        return [event["event_payload"] for event in self.drain(FILE, "--config", "source.toml", "--sources")]
+        return [event["event_payload"] for event in self.drain(FILE, "--config", "source.toml")]
 
     def test_a_new_table_whose_first_row_predates_the_table_is_reported_and_not_sent(self):
         now = "extract(epoch FROM now())" if IS_POSTGRES else "unix_timestamp()"

@@ -28,7 +28,7 @@ class Position(Case):
             f'[[source]]\nurl = "{self.url(table=None, **options)}"\n[source.table]\n{table}')
 
     def follow(self, store=FILE, status=0):
-        return self.drain(store, "--config", "source.toml", "--sources", status=status)
+        return self.drain(store, "--config", "source.toml", status=status)
 
     def test_a_file_that_holds_no_position_is_neither_replaced_nor_removed(self):
         (self.folder / "notes").write_text("buy milk\n")
@@ -117,7 +117,7 @@ class Position(Case):
                          f"FROM generate_series(1, {len(keys)}) AS n")
 
         def delivered():
-            sources = [("--config", "source.toml", "--sources")] + [("--from", self.url())] * IS_POSTGRES
+            sources = [("--config", "source.toml")] + [("--from", self.url())] * IS_POSTGRES
             return [self.waybill("relay", *words, "--store", MEMORY, "--to", "stdout:?format=payload", "--batch",
                                  "1000",
                                  "--drain").stdout.count("\n") for words in sources]
@@ -205,7 +205,7 @@ class Shards(Case):
             'columns = {event_payload = "body", event_type = "a", topic = "b"}')
 
     def follow(self):
-        events = self.drain(FILE, "--config", "source.toml", "--sources")
+        events = self.drain(FILE, "--config", "source.toml")
         self.assertEqual({(event["event_type"], event["topic"]) for event in events} - {("A", "B")}, set())
         return [event["event_no"].partition(".")[2] for event in events]
 

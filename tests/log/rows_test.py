@@ -41,7 +41,7 @@ class Rows(Case):
         name = store[:6] + ".toml"
         (self.folder / name).write_text(f'[[source]]\nurl = "{self.url(table=None, slot=store[:6], **options)}"\n'
                                         f"[source.table]\n{MAPPING}")
-        return "--config", name, "--sources"
+        return "--config", name
 
     def add(self, number, due, owner=None):
         self.sql("INSERT INTO jobs (number, owner, body, due) VALUES (%s, %s, '1', %s)", number, owner or number, due)
@@ -182,7 +182,7 @@ class Rows(Case):
     def start_printing(self, store, **options):
         file = self.folder / (store[:6] + ".ndjson")
         with file.open("w") as output:
-            relay = self.start("relay", *self.source(store, **options), "--store", store, "--order", "aggregate",
+            relay = self.start("relay", *self.source(store, **options), "--store", store,
                                "--to", "stdout:?format=event", stdout=output)
         return relay, lambda: [json.loads(line) for line in file.read_text().split("\n")[:-1]]
 
@@ -191,7 +191,7 @@ class Rows(Case):
         self.wait_for_log("consuming", times=2)
         self.write_histories(FAR)
         self.add("read", None)
-        self.wait(lambda: all(arrived() for _, arrived in relays))
+        self.wait(lambda: all(len(arrived()) == 2 for _, arrived in relays))  # It, and "behind_given_up".
         self.change_rows()
         self.sql(f"UPDATE jobs SET due = due - {FAR} + 2")
         self.wait(lambda: all(len(arrived()) > len(SENT) for _, arrived in relays))
@@ -200,7 +200,7 @@ class Rows(Case):
             self.stop(relay)
         polled = self.polled()
         for _, arrived in relays:
-            self.assert_same(arrived()[1:], polled)
+            self.assert_same([one for one in arrived() if one["event_no"] != "read"], polled)
 
     def test_a_relay_that_takes_over_still_cancels_a_scheduled_event_whose_row_is_deleted(self):
         first, _ = self.start_printing(FILE)

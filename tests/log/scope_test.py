@@ -84,10 +84,10 @@ class Floor(ShardCase):
         (self.folder / "source.toml").write_text(
             f'[[source]]\nurl = "{self.url(table=None, existing="skip")}"\n[source.table]\nname = "shop"\n'
             'columns = {event_payload = "body", create_time = "made"}')
-        self.drain(FILE, "--config", "source.toml", "--sources")
+        self.drain(FILE, "--config", "source.toml")
         self.sql("INSERT INTO shop VALUES (2, '1', unix_timestamp() + 3)")
         self.lose_log()
-        self.assertEqual(self.drain(FILE, "--config", "source.toml", "--sources", status=1), [])
+        self.assertEqual(self.drain(FILE, "--config", "source.toml", status=1), [])
         self.assertIn("--seek table", self.said)
 
 
@@ -211,7 +211,7 @@ class NewShard(ShardCase):
         (self.folder / "source.toml").write_text(
             f'[[source]]\nurl = "{self.url(table=None, slot="sqlite", **SHARDS, **options)}"\n'
             f'[source.table]\nname = "shop"\n{mapping}')
-        return self.start("relay", "--config", "source.toml", "--sources", "--store", FILE, "--to", "stdout:")
+        return self.start("relay", "--config", "source.toml", "--store", FILE, "--to", "stdout:")
 
     def wait_for_count(self, delivered):
         self.wait(lambda: self.stats()["by_status"]["succeeded"] == delivered)

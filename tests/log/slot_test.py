@@ -230,10 +230,10 @@ class Slot(Case):
                       "CREATE TABLE low PARTITION OF \"Sales\".\"Outbox\" FOR VALUES FROM (0) TO (10)")
         (self.folder / "source.toml").write_text(f'[[source]]\nurl = "{self.url(table=None)}"\n[source.table]\n'
                                                  'name = "Sales.Outbox"\ncolumns = {event_payload = "body"}')
-        self.drain(FILE, "--config", "source.toml", "--sources")
+        self.drain(FILE, "--config", "source.toml")
         self.sql.each("CREATE TABLE high PARTITION OF \"Sales\".\"Outbox\" DEFAULT",
                       "INSERT INTO \"Sales\".\"Outbox\" VALUES (1, 'é'), (11, '[2]')")
-        self.assertEqual([one["event_payload"] for one in self.drain(FILE, "--config", "source.toml", "--sources")],
+        self.assertEqual([one["event_payload"] for one in self.drain(FILE, "--config", "source.toml")],
                          ["é", [2]])
 
     def test_the_statements_that_doctor_advises_are_enough_for_a_role_to_follow_the_wal(self):

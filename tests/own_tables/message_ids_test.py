@@ -53,16 +53,17 @@ class InStore(MessageIds):
             ask_again()
             self.deliver()
 
-    def send_again(self, *preset):
-        self.waybill("init", *preset)
+    def send_again(self, write_once):
+        self.waybill("init")
+        self.waybill("rules", f"write-once={write_once}")
         Events().put(self.url, [1])
         self.deliver_thrice(lambda: self.waybill("send", "--again", "E1"))
 
     def test_claimed_events(self):
-        self.send_again()
+        self.send_again("no")
 
     def test_write_once_gives_an_event_that_is_sent_again_a_new_message_id(self):
-        self.send_again("--preset", "production")
+        self.send_again("yes")
 
     def test_a_replay_to_a_subscription_gets_a_new_message_id(self):
         self.waybill("init")

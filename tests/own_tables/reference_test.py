@@ -96,7 +96,7 @@ class ToABroker(OnReference):
         cls.address = run(TOOLS / "broker-server", "start", "nats", cls.broker).stdout.strip()
 
     def check_table(self, table):
-        """Of 600 old rows the first 200 were delivered ten days ago, and the preset must not delete them. Two relays
+        """Of 600 old rows the first 200 were delivered ten days ago, and no relay may delete them. Two relays
         run while 100 new ones are written."""
         self.make(table)
         before, query = self.definition(table), f"table={table}"
@@ -120,7 +120,7 @@ class ToABroker(OnReference):
         writer = threading.Thread(target=write)
         writer.start()
         self.stack.callback(writer.join)
-        words = ["--to", f"{self.address}/{{event_type}}", "--preset", "production", "--batch", "40", "--create-tables"]
+        words = ["--to", f"{self.address}/{{event_type}}", "--batch", "40", "--create-tables"]
         self.waybill("relay", *words, "--drain", query=query)
         relays = [self.start_relay(*words, query=query) for _ in range(2)]
         writer.join()
@@ -181,7 +181,7 @@ class AsTheyAre(OnReference):
         plan = self.waybill("init", "--dry-run").stdout
         self.assertIn("the time zone +08:00", plan)
         self.assertNotRegex(plan, r"of biz_(outbox|message)_event\b")
-        for query in ("indexes=lean&payload=text", "indexes=full", "time_zone=UTC", "time_zone=Asia/Shanghai"):
+        for query in ("", "indexes=full", "time_zone=UTC", "time_zone=Asia/Shanghai"):
             self.waybill("init", query=query)
             self.assertEqual(self.waybill("init", "--dry-run", query=query).stdout, "")
             self.assertEqual(state(), before)
@@ -286,8 +286,8 @@ class TheirQueries(OnReference):
             self.make(table)
             self.sql(insert(table, 1))
         for table in ("outbox", *STATUS):
-            self.waybill("relay", "--to", receiver.url, "--drain", "--create-tables", query=f"table={table}",
-                         status=None)
+            self.waybill("relay", "--to", receiver.url + "?reject_on=400", "--drain", "--create-tables",
+                         query=f"table={table}", status=None)
         self.assertEqual(len(receiver.requests), 3)
         self.assertEqual(self.column("SELECT status FROM outbox"), ["FAILED"])
         self.assertEqual((self.numbers("FailedOfTopic"), self.numbers("Retryable")), (["E1"], []))

@@ -104,7 +104,8 @@ class Connecting(Case):
         url = self.new_store()
         sql(url, self.events.insert(range(3)))
         through = changed(url, hosts=[WithoutPayloads(self.stack, url).host], sslmode="disable")
-        done = waybill("relay", through, "--to", "stdout:", "--drain", "--quiet", "--lease", "1h", status=1)
+        done = waybill("relay", through, "--to", "stdout:", "--drain", "--quiet", "--lease", "1h",
+                       "--write-once=false", status=1)
         self.assertIn("left in progress", done.stderr)
 
     def test_an_init_that_times_out_on_a_lock_names_the_blocking_writer_and_not_an_unrelated_session(self):

@@ -15,15 +15,17 @@ class RoundTrip(Case):
         self.url = changed(self.direct, hosts=[self.proxy.host], sslmode="disable")
 
     def drain(self, *flags):
-        return waybill("relay", self.url, "--to", "stdout:", "--drain", *flags).stdout.splitlines()
+        return waybill("relay", self.url, "--to", "stdout:", "--drain", "--write-once=false",
+                       *flags).stdout.splitlines()
 
     def test_acknowledging_a_batch_and_claiming_the_next_take_one_round_trip(self):
-        for turn, flags in enumerate(((), ("--order", "aggregate"))):
+        for turn, order in enumerate(("none", "aggregate")):
+            waybill("rules", self.direct, f"order={order}")
             sql(self.direct, self.events.insert(range(70 * turn, 70 * turn + 70)))
             self.proxy.answers.clear()
-            self.assertEqual(len(self.drain("--batch", "7", *flags)), 70)
+            self.assertEqual(len(self.drain("--batch", "7")), 70)
             with_events = [answer for answer in self.proxy.answers if PADDING.encode() in answer]
-            self.assertEqual([b"UPDATE 7\0" in answer for answer in with_events], [False] + [True] * 9, flags)
+            self.assertEqual([b"UPDATE 7\0" in answer for answer in with_events], [False] + [True] * 9, order)
 
     def test_events_whose_claim_response_is_lost_are_delivered_without_waiting_for_the_lease_to_expire(self):
         # So short an answer leaves the server in one piece, after the commit.

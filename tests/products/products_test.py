@@ -22,8 +22,8 @@ class Relay:
     """Its output is a pipe, so it can't get far ahead of who reads it."""
 
     def __init__(self, shop):
-        words = shop.words("relay", "--to", "stdout:", "--order", "aggregate", "--batch", BATCH, "--lease", "1s",
-                           "--recovery", "200ms", "--retry", "50ms,100ms", "--poll", "50ms", "--log-level", "debug")
+        words = shop.words("relay", "--to", "stdout:", "--batch", BATCH, "--lease", "1s", "--recovery", "200ms",
+                           "--retry", "50ms,100ms", "--poll", "50ms", "--log-level", "debug")
         handle, self.log = tempfile.mkstemp(dir=shop.folder)
         with open(handle, "wb") as log:
             self.process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=log)
@@ -163,7 +163,7 @@ class Products(ShopCase):
     def test_cap_deletes_no_message_that_is_dead(self):
         """Its collector takes what is Succeeded or Failed and has an ExpiresAt that has passed."""
         shop = self.shop(products.Cap)
-        shop.write([0], StatusName="Queued", ExpiresAt=plain(products.START), Retries=4)
+        shop.write([0], StatusName="Queued", ExpiresAt=plain(products.START), Retries=39)
         shop.waybill("init")
         shop.waybill("relay", "--to", "exec:false", "--drain", statuses=range(9))
         self.assertEqual(shop.rows(shop.names("StatusName", "ExpiresAt")), [("Failed", None)])

@@ -31,7 +31,7 @@ def new_database(stack: contextlib.ExitStack, kind: str, path: Path) -> str:
     url = f"sqlite:{path}.db"
     if kind != "sqlite":
         url = Server.of(stack, kind, *NO_SYNC_OPTIONS[kind], folder=path).start().url
-    waybill("init", url, "--preset", "production")
+    waybill("init", url)
     return url
 
 

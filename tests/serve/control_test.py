@@ -54,7 +54,7 @@ class Orders(Controlled):
         relays = [self.relay("--to", "order.*=stdout:"), self.relay("--to", "order.*=stdout:", "--to", "stdout:")]
         eventually(lambda: len(self.ask("who")["relays"]) == 2 and list(self.routes()) == ["order.*", "*"])
         self.say("pause", "order.*", "--reason", "moving", SUDO_USER="ann")
-        self.put(event(1), event(2, topic="mail"))
+        self.put(event(1), event(2, 2, topic="mail"))
         eventually(self.printed)
         self.assertRegex(self.say("stats"), r"order.\*=stdout: +1 +paused by ann since .*: moving")
         self.assertEqual(self.printed(), ["E2"])
@@ -83,7 +83,7 @@ class Orders(Controlled):
         self.assertEqual(drained.stdout, "")
         self.assertIn("*=stdout: is paused", drained.stderr)
         self.assertIn("*=stdout: is paused", self.say("show", "E1"))
-        self.assertIn("waybill resume --store sqlite:events.db '*'", self.say("check", "--down-warn", "1us"))
+        self.assertIn("waybill resume --store sqlite:events.db '*'", self.say("check", "--down-warn", "1us", status=1))
         self.say("try", "*", status=1)
         self.say("relay", "--drain", "--to", "other=stdout:")
         self.say("resume", "*")
@@ -130,7 +130,8 @@ class Orders(Controlled):
 
 class Findings(Controlled):
     def test_a_killed_relay_is_shown_as_lost_with_its_leases(self):
-        self.put(event(1), event(2))
+        self.world.waybill("rules", "write-once=no")
+        self.put(event(1), event(2, 2))
         (self.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
         relay = self.relay("--to", "exec:sh hang?timeout=5m", "--workers", "2", "--owner", "a/b", "--lease", "10m")
         eventually((self.folder / "taken").exists)
@@ -144,20 +145,21 @@ class Findings(Controlled):
         self.relay("--to", "stdout:", "--owner", "next")
         eventually(lambda: [one["owner"] for one in self.ask("who")["relays"]] == ["next"])
 
-    def test_doctor_and_check_explain_a_destination_that_is_down_without_changing_their_exit_status(self):
+    def test_doctor_and_check_explain_a_destination_that_is_down_and_only_check_warns_of_it(self):
         self.put(event(1))
         before = self.world.waybill("doctor", status=None).returncode
         self.say("relay", "--drain", "--to", "exec:./not|there", status=1)
         told = r"(?s)\*=exec:./not.+there is down for \w+: can't start .*-> install the program.*waybill try"
         self.assertRegex(self.say("doctor", status=before), told)
         self.say("doctor", "--strict", status=1)
-        text, figures = self.say("check").split("|")
+        text, figures = self.say("check", status=1).split("|")
         self.assertRegex(text, told)
         self.assertIn(" down=", figures)
         self.assertIn("install", self.ask("check", "--down-crit", "1us", status=2)["down"]["routes"][0]["advice"])
 
     def test_with_the_device_profile_an_outage_is_logged_and_stored_once_and_not_at_each_probe(self):
         self.store += "?profile=device"
+        self.say("rules", "write-once=no")  # A write-once relay is listed even on a device.
         self.put(event(1))
         (self.folder / "a.toml").write_text('[[route]]\nto = "exec:./none"\nbreaker = "200ms,200ms"\n')
         self.relay("--config", "a.toml", "--listen", "127.0.0.1:0")
@@ -185,7 +187,7 @@ class History(Controlled):
 
     def test_route_history_includes_the_time_before_the_server_started_and_drops_old_minutes(self):
         for number, minutes_ago in enumerate((400, 30, 30)):  # the ring has 370 minutes
-            self.put(event(number), event(10 + number, topic="mail"))
+            self.put(event(number), event(10 + number, 10 + number, topic="mail"))
             self.drain(minutes_ago)
         self.world.serve()
         orders, others = self.world.get("routes/history")["routes"]

@@ -31,29 +31,31 @@ class Delivery(unittest.TestCase):
     def setUp(self):
         self.world = self.new_world()
         self.receiver = self.enterContext(Endpoints())
+        self.rejecting = self.receiver.url + "?reject_on=4xx"
 
     def new_world(self):
         world = World()
         self.addCleanup(world.close)
         return world
 
-    def cost(self, aggregates, *words):
+    def cost(self, aggregates, order):
         """Claims, pages written and seconds for 300 refused events."""
         world = self.new_world()
+        world.waybill("rules", f"order={order}", "dead-head=skip")
         world.put(event(n, f"{n % aggregates:03}") for n in range(300))
         # An open reader keeps all that is written in the log.
         with closing(sqlite3.connect(world.folder / "events.db")) as reader:
             reader.execute("BEGIN")
             reader.execute("SELECT count(*) FROM biz_outbox_event").fetchall()
             begun = time.monotonic()
-            done = world.waybill("relay", "--to", self.receiver.url, "--drain", "--json", "--lease", "10m", *words)
+            done = world.waybill("relay", "--to", self.rejecting, "--drain", "--json", "--lease", "10m")
             pages = (world.folder / "events.db-wal").stat().st_size // 4096
         return json.loads(done.stderr.splitlines()[-1])["claimed"], pages, time.monotonic() - begun
 
     def test_rejected_events_of_one_aggregate_cause_about_as_many_writes_as_those_of_many_aggregates(self):
         self.receiver.statuses["/"] = 400
-        for words in ((), ("--order", "aggregate", "--dead-head", "skip")):
-            one, many = self.cost(1, *words), self.cost(300, *words)
+        for order in ("none", "aggregate"):
+            one, many = self.cost(1, order), self.cost(300, order)
             self.assertEqual((one[0], many[0]), (300, 300))
             # One aggregate goes event by event, and a window with free slots commits some 10 pages every 25 ms.
             by_time = 10 * one[2] / 0.025
@@ -61,7 +63,7 @@ class Delivery(unittest.TestCase):
 
     def test_an_endpoint_that_answers_410_is_shown_as_paused_and_does_not_block_other_endpoints(self):
         self.receiver.statuses["/gone"] = 410
-        self.world.put(event(n, routing_key="gone" if n < 150 else "fine") for n in range(160))
+        self.world.put(event(n, n, routing_key="gone" if n < 150 else "fine") for n in range(160))
         words = ("relay", "--to", self.receiver.url + "/{routing_key}", "--drain")
         self.assertIn("unavailable for routing_key=gone", self.world.waybill(*words, status=1).stderr)
         self.assertEqual(len(self.receiver.taken), 10)
@@ -76,7 +78,7 @@ class Delivery(unittest.TestCase):
     def test_an_endpoint_that_comes_back_gets_its_backlog_once_and_in_order(self):
         self.receiver.statuses["/order.paid"] = 429
         self.world.put(event(n) for n in range(150))
-        relay = self.world.relay("--to", self.receiver.url + "/{topic}", "--order", "aggregate", "--workers", "3")
+        relay = self.world.relay("--to", self.receiver.url + "/{topic}", "--workers", "3")
         eventually(lambda: any("endpoints" in route for route in self.world.stats()["routes"]))
         self.receiver.statuses.clear()
         eventually(lambda: len(self.receiver.taken) >= 150)
@@ -85,10 +87,10 @@ class Delivery(unittest.TestCase):
 
     def test_dead_events_log_a_warning_with_a_command_that_retries_them(self):
         self.receiver.statuses["/"] = 400
-        self.world.put(event(n) for n in range(6))
-        words = ("relay", "--to", self.receiver.url, "--drain")
+        self.world.put(event(n, n) for n in range(6))
+        words = ("relay", "--to", self.rejecting, "--drain")
         log = self.world.waybill(*words).stderr
-        self.assertRegex(log, "5 events in a row are dead.*retry_on=4xx")
+        self.assertRegex(log, "5 events in a row are dead")
         command = re.findall("6 events died; `waybill (.*)`", log)[0]
         subprocess.run([WAYBILL, *shlex.split(command)], cwd=self.world.folder, check=True, capture_output=True)
         self.world.waybill(*words, "--fail-on-dead", status=3)
@@ -104,7 +106,6 @@ class Delivery(unittest.TestCase):
 
     def test_the_documented_webhook_setup_makes_no_event_dead_during_an_hour_of_http_errors(self):
         manual = (TESTS.parent / "docs/reference/http.md").read_text().replace("\\\n", "")
-        self.world.waybill("init", *re.findall("^waybill init --store sqlite:hooks.db (.*)", manual, re.M)[0].split())
         line = re.findall(r"^\$ waybill relay --store sqlite:hooks.db (.*)", manual, re.MULTILINE)[0]
         words = shlex.split(line.replace(":9000", f":{self.receiver.port}"))
         (self.world.folder / "webhook.secret").write_text("whsec_" + "A" * 32)

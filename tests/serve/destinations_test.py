@@ -54,7 +54,7 @@ class Destinations(unittest.TestCase):
     def test_dead_deliveries_are_shown_grouped_and_retried(self):
         for name in ("a.b", "c"):
             self.say("subscriptions", "add", name, "--to", "exec:false", "--attempts", "1")
-        self.world.put([event(1), event(2)])
+        self.world.put([event(1), event(2, 2)])
         self.say("relay", "--drain", "--allow-destination", "exec:false")
         self.assertIn("not delivered to a.b (dead), c (dead)", self.say("show", "E1"))
         self.assertNotIn("no relay or consumer", self.say("show", "E1"))

@@ -37,11 +37,10 @@ class Failing(unittest.TestCase):
         self.world.put([event(1)])
         eventually(lambda: state() == ("up", 0), state)
         self.assertIn("did not take an event: HTTP 500", self.log())
-        self.world.put([event(2), event(3)])
+        self.world.put([event(2, 2), event(3, 3)])
         eventually(lambda: state() == ("failing", 0), state)
         self.assertIn("is failing: HTTP 500: pool exhausted", self.log())
-        self.assertRegex(self.say("check"), "is failing for .*pool exhausted -> .*retry .*--status failed")
-        eventually(lambda: "WAYBILL WARNING" in self.say("check", "--down-warn", "1s", status=None))
+        self.assertRegex(self.say("check", status=1), "is failing for .*pool exhausted -> .*retry .*--status failed")
         self.assertIn("is failing for", self.say("doctor", "--strict", status=1))
         self.assertIn("is failing for", self.say("show", "E2"))
 
@@ -55,7 +54,6 @@ class Failing(unittest.TestCase):
         self.assertNotIn("failing", self.say("check"))
 
     def test_stats_and_metrics_show_a_rate_lowered_by_429_responses_as_overloaded(self):
-        self.say("init", "--preset", "production")
         with Receiver(lambda request: 429 if request.number % 5 == 0 else 204) as receiver:
             self.say("subscriptions", "add", "hook", "--to", receiver.url)
             self.relay("--to", receiver.url, "--allow-destination", receiver.url, "--listen", "127.0.0.1:0")
@@ -85,7 +83,7 @@ class Failing(unittest.TestCase):
 
     def test_retry_includes_deliveries_that_are_not_dead_yet_unless_told_otherwise(self):
         self.say("subscriptions", "add", "crm", "--to", "exec:false", "--retry", "1h")
-        self.world.put([event(1), event(2)])
+        self.world.put([event(1), event(2, 2)])
         self.say("relay", "--allow-destination", "exec:false", "--drain")
         for words, said in ((["--all"], "2 deliveries"), (["--status", "failed"], "2 deliveries"),
                             (["E1"], "1 delivery"), (["--status", "dead"], "0 events"),
@@ -103,9 +101,9 @@ class Failing(unittest.TestCase):
                 f'[[route]]\nmatch = "t{status}"\nto = "{receiver.url}/{status}?gone_pause=1s&wait_on=404"\n'
                 'breaker = "200ms"\n' for status in statuses))
             self.relay("--config", "a.toml")
-            self.world.put([event(status, topic=f"t{status}") for status in statuses])
+            self.world.put([event(status, status, topic=f"t{status}") for status in statuses])
             eventually(lambda: len({request.path for request in receiver.requests}) == len(statuses))
-            self.world.put([event(1000 * n + status, topic=f"t{status}") for n in (1, 2, 3) for status in statuses])
+            self.world.put([event(1000 * n + status, n, topic=f"t{status}") for n in (1, 2, 3) for status in statuses])
             eventually(lambda: len(self.world.lines("list", "--status", "succeeded")) == 3 * len(statuses), self.log)
             for status in statuses:
                 eventually(lambda n=status: f"takes other events, but not E{n}: HTTP {n}" in self.log(), self.log)

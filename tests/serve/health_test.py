@@ -23,7 +23,7 @@ class Health(unittest.TestCase):
     def statuses(self, of="routes"):
         return [one["status"] for one in self.world.stats()[of]]
 
-    def test_a_backlog_without_a_running_relay_is_reported_by_stats_check_and_doctor_with_exit_status_0(self):
+    def test_a_backlog_without_a_running_relay_is_reported_by_stats_and_is_a_warning_of_check(self):
         self.world.put([event(1)])
         self.say("relay", "--drain", "--to", "stdout:")
         self.assertEqual((self.statuses(), self.kinds()), (["no_relay"], []))
@@ -31,10 +31,11 @@ class Health(unittest.TestCase):
         self.assertEqual(self.kinds(), [])
         self.world.put([event(3)])
         self.assertEqual(self.world.stats()["routes"][0]["destination"], "up")
-        for words in (["stats"], ["check"], ["doctor", "--strict"]):
-            self.assertIn("no relay is seen for the backlog of 2 events", self.say(*words))
+        for words, status in (["stats"], 0), (["check"], 1), (["doctor"], 0), (["doctor", "--strict"], 1):
+            self.assertIn("no relay is seen for the backlog of 2 events", self.say(*words, status=status))
 
     def relay_that_hangs(self, *words, store="sqlite:events.db"):
+        self.say("rules", "write-once=no")
         self.world.put([event(1)])
         (self.world.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
         relay = self.world.start(WAYBILL, "relay", "--store", store, "--lease", "10m", *words)
@@ -54,11 +55,11 @@ class Health(unittest.TestCase):
         relay.wait()
         self.assertEqual(self.statuses() + self.statuses("subscriptions"), ["no_relay"] * 2)
         self.assertEqual(self.kinds(), ["no_relay", "relay_lost", "stale_lease", "stale_lease"])
-        self.assertIn("no_relay", json.loads(self.say("check", "--json")))
+        self.assertIn("no_relay", json.loads(self.say("check", "--json", status=1)))
 
     def test_doctor_counts_dead_deliveries_as_dead_events(self):
         self.say("subscriptions", "add", "crm", "--to", "exec:false?other=reject")
-        self.world.put([event(1), event(2)])
+        self.world.put([event(1), event(2, 2)])
         self.say("relay", "--drain", "--allow-destination", "exec:false")
         self.assertEqual(self.statuses("subscriptions"), ["no_relay"])
         told = r"(?s)2 deliveries to subscription crm will not be tried again.*--subscription crm`"

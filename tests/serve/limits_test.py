@@ -92,7 +92,8 @@ class Pause(DaemonTest):
         stores = "".join(f'[[store]]\nname = "{name}"\nurl = "sqlite:{name}.db"\n' for name in "ab")
         self.write("a.toml", '[relay]\noverlap = true\nbatch = 1\nlease = "10m"\n' + JOB + stores)
         self.call("init")
-        self.call("put", "--store", "a", input="".join(json.dumps(event(n)) + "\n" for n in range(1, 6)))
+        self.call("rules", "--store", "a", "write-once=no")  # Only claims show in the rows.
+        self.call("put", "--store", "a", input="".join(json.dumps(event(n, n)) + "\n" for n in range(1, 6)))
         self.world.start(WAYBILL, "relay", "--config", "a.toml", stderr=subprocess.DEVNULL)
 
         def in_progress():

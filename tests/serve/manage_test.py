@@ -224,7 +224,6 @@ class RelayTest(Case):
     def test_listing_a_subscription_that_is_slowed_by_429s_shows_its_limit(self):
         busy = Receiver(lambda _: 429 if len(busy.requests) % 3 == 0 else 200)
         self.addCleanup(busy.close)
-        self.world.waybill("rules", "preset=production")
         self.manage("add", "a", "--to", busy.url)
         self.world.put([event(number) for number in range(500)])
         self.world.relay("--allow-destination", busy.url)

@@ -176,11 +176,10 @@ class Settings(StoresTest):
 
     def test_create_tables_and_purge_after_apply_to_every_store(self):
         self.configure(STDOUT + stores("a", "b"))
-        self.drain("--create-tables")
+        self.drain("--create-tables", "--purge-after", "1ms")
         for name in "ab":
             self.put(name, 1)
-        self.drain()
-        eventually(lambda: self.drain("--purge-after", "1ms") and all(
+        eventually(lambda: self.drain() and all(
             self.succeed("list", "--store", name, "--json").stdout == "" for name in "ab"))
 
     def test_the_warning_about_dead_events_names_their_store_in_the_retry_command(self):

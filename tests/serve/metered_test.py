@@ -107,14 +107,14 @@ class Metered(unittest.TestCase):
     def test_only_a_rejected_event_of_a_batch_becomes_dead_and_gzip_is_not_blamed(self) -> None:
         for at, to_empty in enumerate([204, 400]):
             with self.subTest(to_empty):
-                self.world.put([event(f"{at}-{number}", number) for number in range(20)])
+                self.world.put([event(f"{at}-{number}", f"{at}-{number}") for number in range(20)])
                 bad = {f"E{at}-0", f"E{at}-13"}
 
                 def answer(request: Request, bad: set[str] = bad, to_empty: int = to_empty) -> int:
                     numbers = numbers_in(request)
                     return to_empty if not numbers else 400 if bad.intersection(numbers) else 204
 
-                self.assertNotIn(REFUSES, self.drain(answer))
+                self.assertNotIn(REFUSES, self.drain(answer, "&reject_on=400"))
                 self.assertEqual(self.fates()[:2], (18 * (at + 1), 2 * (at + 1)))
 
     def test_no_event_dies_where_only_some_servers_of_a_receiver_read_gzip(self) -> None:

@@ -15,7 +15,7 @@ class OperateTest(unittest.TestCase):
     def put_failed(self, count, **more):
         self.world.put([event(number, **more) for number in range(count)])
         with sqlite3.connect(self.world.folder / "events.db") as db:
-            db.execute("UPDATE biz_outbox_event SET publish_status = 3, retry_count = 5 WHERE publish_status = 0")
+            db.execute("UPDATE biz_outbox_event SET publish_status = 3, retry_count = max_retry_count")
         db.close()
 
     def count(self, status):

@@ -13,6 +13,7 @@ def make_varied(folder):
     with sqlite3.connect(folder / "events.db") as db:
         hour = 3_600_000_000  # µs
         now = db.execute("SELECT max(create_time) FROM biz_outbox_event").fetchone()[0]
+        db.execute("UPDATE biz_outbox_event SET max_retry_count = 4")
         db.execute("UPDATE biz_outbox_event SET publish_status = id % 5, create_time = create_time - id * ?", (hour,))
         db.execute("UPDATE biz_outbox_event SET locked_by = 'x', lock_until = ? + (id % 2) * 9 * ? "
                    "WHERE publish_status = 1", (now, hour))
@@ -146,7 +147,7 @@ class ReadTest(unittest.TestCase):
         self.world.serve()
         self.world.get("stats")  # counted for the first time
         self.world.waybill("cancel", "E0")
-        self.world.put([event(number, topic="bad" if number < 7 else "good") for number in range(4, 14)])
+        self.world.put([event(number, number, topic="bad" if number < 7 else "good") for number in range(4, 14)])
         self.until_sum_is(accepted=10, delivered=0, failed=0)
         self.world.waybill("relay", "--to", "bad=exec:false?other=reject", "--to", "exec:true", "--drain")
         self.until_sum_is(accepted=10, delivered=10, failed=3)
@@ -157,8 +158,8 @@ class ReadTest(unittest.TestCase):
     def test_days_come_from_the_rollup(self):
         times = ["2025-11-03T10:00:00Z"] * 2 + [None] * 3
         self.world.put([event(number, **({"create_time": at} if at else {})) for number, at in enumerate(times)])
-        self.world.waybill("relay", "--to", "exec:true", "--drain")
-        self.world.serve()
+        self.world.waybill("relay", "--to", "exec:true", "--drain", "--upkeep-every", "never")
+        self.world.serve("--upkeep-every", "never")
         self.assertEqual(self.world.get("timeline", by="day"), {"by": "day", "points": []})
         self.world.waybill("rollup")
         points = self.world.get("timeline", by="day")["points"]

@@ -40,7 +40,7 @@ class RelayPage(unittest.TestCase):
 
     def test_check_queries_a_running_relay_with_the_given_thresholds(self):
         self.start("--listen", "0")
-        self.assertRegex(self.check(str(self.port), status=0).stdout, "^WAYBILL OK - backlog 1, .*can't start")
+        self.assertRegex(self.check(str(self.port), status=1).stdout, "^WAYBILL WARNING - backlog 1, .*can't start")
         url = f"http://localhost:{self.port}/"
         self.assertIn("backlog 1 (WARNING)", self.check(url, "--backlog-warn", "1", status=1).stdout)
         said = json.loads(self.check(url, "--backlog-crit", "1", "--json", status=2).stdout)

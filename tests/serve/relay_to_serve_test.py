@@ -46,13 +46,13 @@ class RelayToServe(unittest.TestCase):
                 device.execute("UPDATE biz_outbox_event SET publish_status = 0")
             device.close()
 
-    def test_a_conflict_is_dead_with_its_reason_and_costs_the_others_nothing(self):
+    def test_a_conflict_that_is_rejected_is_dead_with_its_reason_and_costs_the_others_nothing(self):
         for number, mode in enumerate(MODES):
             with self.subTest(mode):
                 numbers = [f"{mode}-a-rather-long-number-{index}" for index in range(30)]
                 self.server.post(event(numbers[17], numbers[17], topic="another"))
                 self.world.put([event(name, name) for name in numbers])
-                self.world.waybill("relay", "--to", self.url(mode), "--drain")
+                self.world.waybill("relay", "--to", self.url(mode) + "&reject_on=409", "--drain")
                 stats = self.world.stats()
                 self.assertEqual((stats["by_status"]["succeeded"], stats["dead"]), (29 * (number + 1), number + 1))
                 reason = self.show(f"E{numbers[17]}", "sqlite:events.db")["fail_reason"]

@@ -49,7 +49,7 @@ class SearchTest(unittest.TestCase):
         return [one["event_no"] for one in page["events"]] + rest
 
     def check_store(self):
-        events = [event(at, topic=topic, event_type=f"T{at // 8}", max_retry_count=1)
+        events = [event(at, at, topic=topic, event_type=f"T{at // 8}", max_retry_count=1)
                   for at, topic in enumerate(TOPICS * 2)]
         self.verb("init")
         self.verb("put", stdin="\n".join(map(json.dumps, events)))

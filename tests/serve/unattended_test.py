@@ -12,7 +12,8 @@ from server import WAYBILL, stop
 from world import PATIENCE, World, event, eventually
 
 DROPS = "on_full=drop_oldest&drop_order=debug.*,*,alarm"
-UNATTENDED = ("--dead-head", "skip", "--cancel-dead", "*")
+CLAIMING = ("--write-once=false",)
+UNATTENDED = ("--cancel-dead", "*")
 # The destination refuses what says `poison`, and keeps the rest. It is down while its shell, `link`, is missing.
 DESTINATION = """#!./link
 event=$(cat)
@@ -44,8 +45,8 @@ class Device(unittest.TestCase):
     def relay(self, *words: str) -> Any:
         (self.world.folder / "relay.toml").write_text(
             '[[route]]\nto = "exec:./deliver?other=reject"\nbreaker = "50ms"\n')
-        return self.world.start(WAYBILL, "relay", "--store", self.store, "--config", "relay.toml", "--order",
-                                "aggregate", *words, stderr=subprocess.DEVNULL)
+        return self.world.start(WAYBILL, "relay", "--store", self.store, "--config", "relay.toml", *words,
+                                stderr=subprocess.DEVNULL)
 
     def taken(self) -> list[str]:
         return [json.loads(line)["id"] for line in (self.world.folder / "taken").read_text().split("\n")[:-1]]
@@ -60,9 +61,10 @@ class Device(unittest.TestCase):
 
 class GoingOn(Device):
     def test_the_manuals_device_settings_keep_alarms_through_an_outage_and_recover_unattended(self) -> None:
-        for bound, size, flags in (("max_events=20", 10, ()), ("max_bytes=1MiB", 20_000, ("--write-once",))):
+        for bound, size, flags in (("max_events=20", 10, CLAIMING), ("max_bytes=1MiB", 20_000, ())):
             with self.subTest(bound):
                 self.begin(f"{bound}&{DROPS}")
+                self.world.waybill("rules", "dead-head=skip")
                 self.link.unlink()
                 relay = self.relay(*UNATTENDED, *flags)
                 self.put(reading("poison0", "alarm"), reading("alarm0", "alarm"), reading("debug", "debug.heap"))
@@ -84,7 +86,7 @@ class GoingOn(Device):
                 self.assertEqual((stats["dead"], stats["backlog"], stats["dropped"]), (0, 0, 61 - kept))
 
     def test_a_dead_event_blocks_its_aggregate_only_until_it_is_dropped(self) -> None:
-        for flags in ((), ("--write-once",)):
+        for flags in ((), CLAIMING):
             with self.subTest(flags):
                 self.begin(f"max_events=5&{DROPS}")
                 self.relay(*flags)
@@ -100,7 +102,8 @@ class GoingOn(Device):
         self.put(reading("poison", "alarm"), reading("behind"))
         self.assertEqual(self.relay("--drain").wait(PATIENCE), 0)
         self.assertEqual(self.taken(), [])
-        self.relay(*UNATTENDED, "--write-once")
+        self.world.waybill("rules", "dead-head=skip")
+        self.relay(*UNATTENDED)
         eventually(lambda: self.taken() == ["behind"])
 
     def test_dead_events_fill_max_events_unless_the_unattended_settings_cancel_them(self) -> None:

@@ -15,6 +15,7 @@ DAY = 86_400_000_000
 class Upkeep(DaemonTest):
     def setUp(self):
         super().setUp()
+        self.world.waybill("rules", "purge-after=")
         self.world.put([event(number, event_payload="x" * 8000) for number in range(1, 101)])
         self.file = self.keep(sqlite3.connect(self.folder / "events.db", timeout=PATIENCE, isolation_level=None))
         self.file.execute("UPDATE biz_outbox_event SET publish_status = iif(id = 1, 3, 2), last_publish_time = 1, "

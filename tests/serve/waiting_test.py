@@ -55,12 +55,12 @@ class Waiting(unittest.TestCase):
         self.expect("E1", "not_due", "not due before 2099")
         self.assertIn("WAYBILL OK", self.say("check"))
         self.assertEqual(self.world.post("send", {"event_no": ["E1"]})["changed"], 1)
-        self.assertIn("WAYBILL OK", self.say("check"))
+        self.assertRegex(self.say("check", "--json"), r'"oldest":\{[^}]*"state":"OK"')
         self.assertIn('"E1"', self.say("relay", "--drain", "--to", "stdout:"))
 
     def test_events_blocked_by_a_retrying_event_are_shown_in_stats_doctor_metrics_and_the_log(self):
         self.world.put([event(number, number % 5) for number in range(258)])
-        self.relay("--to", "exec:false", "--order", "aggregate", "--retry", "1h")
+        self.relay("--to", "exec:false", "--retry", "1h")
         blocked = "253 events for *=exec:false are blocked"
         eventually(lambda: blocked in self.say("stats"))
         self.assertEqual(self.expect("E257", "blocked", "waits behind E2 ", blocked)["event_no"], "E2")
@@ -73,6 +73,7 @@ class Waiting(unittest.TestCase):
         self.assertEqual(page["attempts"][0]["event_no"], "E4")
 
     def test_after_a_crash_the_next_relay_says_for_whose_lease_it_waits(self):
+        self.world.waybill("rules", "write-once=no")
         self.world.put([event(1)])
         (self.world.folder / "hang").write_text("touch taken; while kill -0 $PPID; do sleep 0.2; done\n")
         words = ("--to", "exec:sh hang?timeout=5m", "--lease", "10m", "--owner", "edge-1")
@@ -87,7 +88,7 @@ class Waiting(unittest.TestCase):
 
     def test_show_explains_that_an_event_waits_for_a_crashed_relays_partition(self):
         self.world.put([event(number) for number in range(3, 403)])  # A relay takes partitions for a burst only.
-        first = self.relay("--to", "stdout:", "--write-once", "--lease", "10m", "--owner", "edge-1")
+        first = self.relay("--to", "stdout:", "--lease", "10m", "--owner", "edge-1")
         eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 400)
         first.kill()
         first.wait()
@@ -133,7 +134,7 @@ class Waiting(unittest.TestCase):
         lines = "".join(json.dumps(event(number)) + "\n" for number in range(30))
         self.say("put", "--batch", "5", stdin=lines, store=STORE + "?max_events=10&on_full=drop_oldest")
         self.assertIn("dropped 20 undelivered events in all (WARNING)", self.say("check"))
-        self.assertIn("WAYBILL OK", self.say("check", "--lost-within", "0s"))
+        self.assertNotIn("in all (WARNING)", self.say("check", "--lost-within", "0s"))
 
     def test_the_json_that_show_prints_for_a_waiting_event_is_accepted_by_put(self):
         self.world.put([event(1)])
@@ -150,7 +151,7 @@ class Waiting(unittest.TestCase):
         }
         for number, (page, words) in enumerate(pages.items()):
             with Receiver(lambda _, page=page: Reply(400, page)) as receiver:
-                self.world.put([event(number)])
+                self.world.put([event(number, number)])
                 self.say("relay", "--drain", "--to", receiver.url)
             self.assertEqual(self.reasons(f"E{number}")[0]["reason"], f"HTTP 400: {words}")
 
@@ -241,10 +242,6 @@ class Settings(unittest.TestCase):
             self.world.waybill(*words, "--config", "a.toml")
         for verb in "list", "relay", "consume":
             self.assertIn("UNSET_ONE is not set", self.world.waybill(verb, "--config", "a.toml", status=2).stderr)
-
-    def test_a_relay_without_the_sources_flag_logs_that_it_ignores_the_configured_sources(self):
-        log = self.deliver('[[route]]\nto = "URL"\n[[source]]\nurl = "nats://127.0.0.1:1/orders"\n')[0]
-        self.assertIn("does not read the sources of 'a.toml'; add --sources", log)
 
     def test_check_refuses_a_store_in_memory(self):
         said = run(WAYBILL, "check", "--store", "memory:", status=3).stdout

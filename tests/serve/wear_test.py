@@ -1,12 +1,14 @@
 """What `put` and `relay` write with profile=device."""
 
 import json
+import re
 import subprocess
 import unittest
 from pathlib import Path
 
-from running import DaemonTest, has
-from server import WAYBILL, Receiver, event, eventually
+from running import DaemonTest
+from server import WAYBILL, event, eventually
+from testkit.prometheus import get, samples
 
 DEVICE = "sqlite:device.db?profile=device"
 
@@ -23,7 +25,7 @@ def reading(number):
 class Wear(DaemonTest):
     def setUp(self):
         super().setUp()
-        self.world.waybill("init", store=DEVICE)
+        self.world.waybill("init", "--preset", "device", store=DEVICE)
 
     def test_storing_and_delivering_a_single_event_writes_less_than_10_kb(self):
         relay = self.world.start(WAYBILL, "relay", "--store", DEVICE, "--to", "stdout:", stdout=subprocess.PIPE,
@@ -40,16 +42,19 @@ class Wear(DaemonTest):
         # Each event's line on stdout is counted as well: it is about what the checkpoint has yet to write.
         self.assertLess((written[-1] - written[0]) / count, 10_000)
 
-    @unittest.skipUnless(has("http"), "this build has no HTTP")
-    def test_probing_a_destination_that_stays_down_causes_no_further_disk_writes(self):
+    def test_probing_a_destination_that_stays_unreachable_causes_no_further_disk_writes(self):
         self.world.waybill("put", stdin=reading(1) + reading(2), store=DEVICE)
-        asked = self.keep(Receiver(lambda _: 401))
-        self.start("relay", f'store = "{DEVICE}"\n[[route]]\nto = "{asked.url}/"\nbreaker = "50ms"\n')
+        self.start("relay", f'store = "{DEVICE}"\nlisten = "0"\n[[route]]\nto = "exec:./none"\nbreaker = "50ms"\n')
+        port = int(eventually(lambda: re.search(r"on port (\d+)", self.read("log")))[1])
+
+        def probes():
+            return sum(value for name, _, value in samples(get(port, "/metrics")[1])
+                       if name == "waybill_destination_unavailable_total")
 
         def stays_unwritten():
             files = [self.folder / ("device.db" + end) for end in ("", "-wal", "-mark")]
-            before, tries = [file.read_bytes() for file in files], len(asked.requests)
-            eventually(lambda: len(asked.requests) > tries + 25)
+            before, tries = [file.read_bytes() for file in files], probes()
+            eventually(lambda: probes() > tries + 25)
             return before == [file.read_bytes() for file in files]
 
         eventually(stays_unwritten)

@@ -40,6 +40,10 @@ class WriteOnceTest(unittest.TestCase):
 
 
 class Relays(WriteOnceTest):
+    def setUp(self):
+        super().setUp()
+        self.say("rules", "preset=")  # Only in a store without rules can relays differ in their order.
+
     def start(self, owner, patterns, *words, **environment):
         routes = [word for pattern in patterns.split() for word in ("--to", f"{pattern}=exec:tee -a sent")]
         with (self.world.folder / owner).open("w") as log:
@@ -77,13 +81,13 @@ class Relays(WriteOnceTest):
         self.assertEqual(len((self.world.folder / "sent").read_text().splitlines()), 200)
 
     def test_a_conflict_of_order_is_logged_once_and_shown_by_stats_check_and_doctor(self):
-        usual = self.start("usual", "order.*")
-        once = self.start("once", "order.*", "--write-once", "--order", "aggregate")
+        usual = self.start("usual", "order.*", "--order", "none")
+        once = self.start("once", "order.*", "--write-once")
         eventually(lambda: self.warnings("once"))
         self.assertEqual(self.problems(), [("relay_conflict", "usual, once")])
         told = "may deliver events out of order: only once has --order aggregate"
         self.assertIn(told, self.say("stats"))
-        self.assertIn(told, self.say("check"))
+        self.assertIn(told, self.say("check", status=1))
         self.assertIn(told, self.say("doctor"))
         self.assertIn(told, self.say("doctor", "--strict", status=1))
         stop(usual)
@@ -103,7 +107,7 @@ class Unwritten(WriteOnceTest):
     def setUp(self):
         super().setUp()
         self.say("relay", "--drain", "--to", "stdout:")
-        self.world.put([event(n, create_time=LONG_AGO) for n in range(1, 6)])
+        self.world.put([event(n, n, create_time=LONG_AGO) for n in range(1, 6)])
 
     def figures(self):
         stats = self.world.stats()
@@ -123,7 +127,7 @@ class Unwritten(WriteOnceTest):
         self.world.put([event(6)])
         self.assertEqual((self.figures(), self.problems()), ((6, 5, 1, 1), [("no_relay", "")]))
         self.assertLess(self.world.stats()["oldest_pending_age_s"], 3600)
-        self.assertIn("WAYBILL OK - backlog 1,", self.say("check"))
+        self.assertIn("WAYBILL WARNING - backlog 1,", self.say("check", status=1))
         self.assertEqual(len(self.say("relay", "--drain", "--to", "stdout:").splitlines()), 1)
         self.assertEqual(self.figures(), (0, None, 0, 0))
 
@@ -166,8 +170,7 @@ class FullBuffer(unittest.TestCase):
                     run(WAYBILL, "put", *store, "--batch", "10", stdin="\n".join(lines), cwd=world.folder)
 
                 put(range(300))
-                relay = world.start(WAYBILL, "relay", *store, "--to", receiver.url, "--write-once", "--drain",
-                                    "--batch", "20")
+                relay = world.start(WAYBILL, "relay", *store, "--to", receiver.url, "--drain", "--batch", "20")
                 eventually(lambda: receiver.requests)
                 put(range(300, 500))
                 gate.set()

@@ -1,6 +1,7 @@
 """Writers in another zone than UTC, on each server. None of them needs its zone tables."""
 
 import itertools
+import json
 import os
 import time
 import unittest
@@ -38,7 +39,7 @@ class OnServer(OnStore):
         self.sql(f"SET time_zone = '{offset}'")
 
     def init(self, query=""):
-        self.ok("init", query="indexes=lean&" + query if query else "indexes=lean")
+        self.ok("init", query=query)
 
 
 class Cases:
@@ -56,7 +57,9 @@ class Cases:
         self.assertEqual(self.value(f"SELECT COUNT(*) FROM {table} WHERE next_retry_time > NOW()"), 2)
         self.assertLess(self.age(query), 120)
         self.assertEqual(self.told(query), "")
-        self.ok("check", query=query)
+        verdict = json.loads(self.call("check", "--json", query=query).stdout)
+        del verdict["state"]
+        self.assertEqual([name for name, one in verdict.items() if one["state"] != "OK"], ["no_relay"])
         delivered = self.deliver(query)
         self.assertEqual(set(delivered), {"now", "defaults", "due", "retry", "put"})
         self.assert_now(delivered)
@@ -80,7 +83,7 @@ class Cases:
         for zone in ("Asia/Shanghai", "America/New_York"):
             self.assertIn(f"to {zone}", self.ok("init", "--dry-run", query=f"time_zone={zone}"))
             self.init(f"time_zone={zone}")
-            self.assertEqual(self.ok("init", "--dry-run", query=f"indexes=lean&time_zone={zone}"), "")
+            self.assertEqual(self.ok("init", "--dry-run", query=f"time_zone={zone}"), "")
             self.write_in(offset_of(zone))
             for table in TABLES:
                 with self.subTest(zone=zone, table=table):

@@ -40,8 +40,8 @@ SHAPES = {
     "new": Shape(),
     "scheduled": Shape(due="{tomorrow}"),
     "retrying": Shape("3", "1", "{tomorrow}"),
-    "dead": Shape("3", "5"),
-    "blocked": Shape("CASE n WHEN 1 THEN 3 ELSE 0 END", "CASE n WHEN 1 THEN 5 ELSE 0 END", aggregate="1"),
+    "dead": Shape("3", "40"),
+    "blocked": Shape("CASE n WHEN 1 THEN 3 ELSE 0 END", "CASE n WHEN 1 THEN 40 ELSE 0 END", aggregate="1"),
     "succeeded": Shape("CASE WHEN n % 3000 = 0 THEN 0 ELSE 2 END"),
     "paused": Shape(deliveries=True),
 }
@@ -62,8 +62,9 @@ ALL = "sqlite", "mariadb", "mysql9", "postgres"
 UNBOUNDED = [
     (ALL, ["retrying"], ["GET newest dead", "GET oldest dead"],
      "a row that has a retry time is dead too if its budget is used up, and no index has that"),
-    (["sqlite", "postgres"], ["scheduled", "retrying"], ["GET oldest waiting"],
+    (ALL, ["scheduled", "retrying"], ["GET oldest waiting"],
      "no index has the events that wait for a time in the order of their ids"),
+    (["mariadb", "mysql9"], ["scheduled", "retrying"], ["GET newest waiting"], "the same, unless indexes=full"),
 ]
 # The verdict also reads ClockWatch::kMostPerLook waits at most, to see whether the clock was set back.
 WAITS_READ = 20_000
@@ -75,10 +76,10 @@ class Store:
         self.url = database.create(name + "_events")
         self.waybill("init")
         if self.shape.deliveries:
-            self.waybill("subscriptions add billing --to stdout: --order aggregate")
+            self.waybill("subscriptions add billing --to stdout:")
             self.waybill("subscriptions pause billing")
         else:
-            self.waybill("relay --to stdout: --order aggregate --drain")  # The store now knows the route.
+            self.waybill("relay --to stdout: --drain")  # The store now knows the route.
 
     def words(self, line):
         return [self.command, *line.split(), "--store", self.url]

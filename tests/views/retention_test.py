@@ -21,7 +21,7 @@ class Retention(unittest.TestCase):
             self.url = changed(server.url, database=name)
         else:
             self.url = f"sqlite:{new_folder(self.enterContext(ExitStack()))}/a.db"
-        self.do("init", "--preset", "production")
+        self.do("init")
 
     def do(self, *words, **how):
         return waybill(words[0], self.url, *words[1:], **how)

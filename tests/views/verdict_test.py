@@ -23,7 +23,7 @@ def ago(minutes):
 
 
 class Shop(contextlib.ExitStack):
-    """A store with the preset production. Its methods bring a situation about, and can be chained."""
+    """A new store. Its methods bring a situation about, and can be chained."""
 
     def __init__(self, server):
         super().__init__()
@@ -36,7 +36,7 @@ class Shop(contextlib.ExitStack):
         self.events = 0
         if server:
             server.sql(f"CREATE DATABASE {self.name}")
-        self.do("init", "--preset", "production")
+        self.do("init")
 
     def ask(self, verb, *words):
         return waybill(verb, self.url, "--config", self.config, *words, status=None)
@@ -159,7 +159,6 @@ ON_SQLITE = {
     "scheduled": (OK, "", True, lambda s: s.put(age=40, next_retry_time=ago(-60)).relay()),
     "no relay": (WARNING, "no_relay", None, lambda s: s.put()),
     "no relay for long": (CRITICAL, "oldest no_relay", None, lambda s: s.put(age=40)),
-    "no relay, not strict": (OK, "", None, lambda s: s.do("rules", "check=").put()),
     "large backlog": (WARNING, "backlog no_relay", None, lambda s: s.put(10_000)),
     "killed relay": (WARNING, "relay_lost", None, lambda s: s.relay().end("kill")),
     "dead": (WARNING, "dead", True, lambda s: s.dead().relay()),

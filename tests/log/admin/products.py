@@ -38,7 +38,7 @@ def upgrade_postgres(shop):
     new.launcher = ["env", f"WAYBILL_POSTGRES_BINDIR={NEWER_POSTGRES}"]
     new.start().stop()
     for way in shop.ways:
-        way.relays.start(way.store, "--config", way.config, "--sources", "--drain")
+        way.relays.start(way.store, "--config", way.config, "--drain")
         assert way.relays.processes.pop().wait() == 0
     # The second source's record is in the first one's log.
     shop.sql("SELECT pg_replication_slot_advance('memory', pg_current_wal_lsn())")
@@ -228,7 +228,7 @@ def to_debezium(shop, suffix):
     shop.begin_writing()
     for way in shop.ways:
         way.stop()
-        way.relays.start(way.store, "--config", way.config, "--sources", "--drain")
+        way.relays.start(way.store, "--config", way.config, "--drain")
         assert way.relays.processes.pop().wait() == 0
         way.relays.delivered()
         way.waybill("consume", "--remove")

@@ -51,7 +51,7 @@ class Way:
 
     def start(self, store=None, log="relays.log"):
         self.configure()
-        self.relays.start(store or self.store, "--config", self.config, "--sources", "--create-tables", "--lease", "2s",
+        self.relays.start(store or self.store, "--config", self.config, "--create-tables", "--lease", "2s",
                           "--batch", "500", log=log)
 
     def stop(self):

@@ -79,7 +79,7 @@ def former_reader(shop):
     before = way.relays.delivered()
     config = shutil.copy(way.config, way.folder / "slow.toml")
     config.write_text(config.read_text() + '[[route]]\nto = "stdout:?format=payload"\nrate = "1/s"\n')
-    way.relays.start(way.store, "--config", config, "--sources", to=None)
+    way.relays.start(way.store, "--config", config, to=None)
     way.relays.await_count(before + 1)
     way.start(log="second.log")
     way.await_log("another relay follows")
