@@ -122,7 +122,9 @@ void PubSubscriber::on_heartbeat(const Heartbeat& beat) {
     move_bookmark(beat.epoch, *here);  // from now on
   // Without a replay there is nothing to find out.
   const bool look = verdict != LiveStream::Verdict::unsure || !replay_endpoint_.empty();
-  if (verdict != LiveStream::Verdict::whole && look) {
+  // Events that came before the first heartbeat are held for a replay socket, and this one may say that there is none.
+  const bool waits_in_vain = catching_up_ && replay_endpoint_.empty();
+  if ((verdict != LiveStream::Verdict::whole && look) || waits_in_vain) {
     catch_up(beat.position);
     return;
   }
