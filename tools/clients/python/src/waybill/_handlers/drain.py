@@ -74,6 +74,7 @@ def copy_events(path: str, events: list[StoredEvent], notes: list[Any]) -> bool:
         copy.execute("PRAGMA synchronous = OFF")
         if not copy.execute("SELECT 1 FROM sqlite_master").fetchall():
             create_schema(copy)
+            copy.execute("DELETE FROM waybill_note WHERE name = 'rules'")  # The copy has the store's rules, or none.
             copy.executemany("INSERT INTO waybill_note (name, value) VALUES (?, ?)", notes)
         return copy.executemany(_COPY, rows).rowcount > 0
 
