@@ -29,6 +29,12 @@ foreach(broker Kafka Amqp Nats Mqtt Redis Rocketmq Aws)
   waybill_quick(brokers.answers.${kind})
 endforeach()
 
+if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_ZMQ)
+  add_test(NAME brokers.stream COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/stream_test.py)
+  set_tests_properties(brokers.stream PROPERTIES
+    ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 900)
+endif()
+
 # Its server, moto, is installed with the clients and runs within the test.
 if(WAYBILL_WITH_AWS)
   add_test(NAME brokers.aws COMMAND ${broker_server} python ${CMAKE_CURRENT_SOURCE_DIR}/aws_test.py)

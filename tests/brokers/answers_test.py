@@ -31,12 +31,12 @@ class Answers(unittest.TestCase):
         hosts = ",".join(server.listen(self.stack).address for server in servers)
         return f"{self.pattern.format(login + hosts)}timeout={timeout}&connect_timeout=15s&{options}".rstrip("&")
 
-    def new_store(self, preset: bool = True) -> None:
+    def new_store(self) -> None:
         self.store = f"sqlite:{self.folder}/{unique_name()}.db"
-        waybill("init", self.store, *["--preset", "production"] * preset)
+        waybill("init", self.store)
 
-    def delivers(self, *servers: Any, preset: bool = True, **more: str) -> bool:
-        self.new_store(preset)
+    def delivers(self, *servers: Any, **more: str) -> bool:
+        self.new_store()
         waybill("put", self.store, stdin=EVENT)
         self.log = waybill("relay", self.store, "--to", self.url(*servers, **more), "--drain", status=None,
                            env=ENVIRONMENT).stderr
@@ -68,9 +68,9 @@ class Answers(unittest.TestCase):
         self.assertFalse(self.delivers(*servers, **more), self.log)
         self.assertIn(reason, waybill("stats", self.store, "--json").stdout)
 
-    def warnings(self, *servers: Any, preset: bool = True, **more: str) -> str:
+    def warnings(self, *servers: Any, **more: str) -> str:
         """Returns what `doctor` warns of. Only with --strict does that change its exit status."""
-        self.new_store(preset)
+        self.new_store()
         self.to = self.url(*servers, **more)
         lines = waybill("doctor", self.store, "--to", self.to, "--json").stdout.splitlines()
         found = [one for one in map(json.loads, lines) if one["name"] == "durability"]
@@ -92,16 +92,15 @@ class Redis(Answers):
         self.confirms(scripted.Redis().at_first(entry="-BUSY Redis is busy running a script"))
 
     def test_replicas_2_is_not_satisfied_by_one_confirming_replica(self) -> None:
-        self.confirms(scripted.Redis(replicas=2), preset=False, options="replicas=2")
-        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2",
-                   timeout="2s")
+        self.confirms(scripted.Redis(replicas=2), options="replicas=2")
+        self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), options="replicas=2", timeout="2s")
 
-    def test_a_store_with_a_preset_waits_for_all_redis_replicas_unless_the_url_sets_replicas(self) -> None:
+    def test_the_relay_waits_for_all_redis_replicas_unless_the_url_sets_replicas(self) -> None:
         self.confirms(scripted.Redis(replicas=2))
         self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), timeout="2s")
         self.assertIn("only 1 of 2", waybill("check", self.store, status=1).stdout)
         self.confirms(scripted.Redis(replicas=2, confirming=1), options="replicas=1")
-        self.confirms(scripted.Redis(replicas=2, confirming=0), preset=False)
+        self.confirms(scripted.Redis(replicas=2, confirming=0), options="replicas=0")
 
     def test_a_subscription_also_waits_for_the_replicas_to_confirm(self) -> None:
         for confirming, said in [(0, "only 0 of 1"), (1, "delivered 1")]:
@@ -158,7 +157,7 @@ class Redis(Answers):
         self.assertRegex(waybill("setup", self.store, "--to", self.to, "-o", config).stdout, "warning .*allkeys-lru")
         self.assertRegex(waybill("doctor", self.store, "-c", config).stdout, "warning .*allkeys-lru")
         self.assertIn("maxlen", self.warnings(scripted.Redis(), options="maxlen=5"))
-        self.assertIn("wait for 0", self.warnings(scripted.Redis(replicas=1), preset=False))
+        self.assertIn("wait for 0", self.warnings(scripted.Redis(replicas=1), options="replicas=0"))
 
 
 class Nats(Answers):
@@ -278,14 +277,14 @@ class Kafka(Answers):
     def test_a_single_kafka_error_is_retried_and_is_not_an_outage(self) -> None:
         for code in (-1, 6, 7, 19):
             with self.subTest(code):
-                self.confirms(scripted.Kafka(code, times=1), preset=False)
+                self.confirms(scripted.Kafka(code, times=1))
 
     def test_only_a_delivery_report_without_an_error_counts_as_delivered(self) -> None:
-        self.confirms(scripted.Kafka(0), preset=False)
-        self.waits("authorization", scripted.Kafka(29), preset=False)
+        self.confirms(scripted.Kafka(0))
+        self.waits("authorization", scripted.Kafka(29))
 
     def test_reconcile_expects_only_what_the_routes_send_to_the_topic(self) -> None:
-        self.new_store(preset=False)
+        self.new_store()
         for topic in ("orders", "users", "mail"):
             waybill("put", self.store, stdin=EVENT.replace("E1", topic).replace('"topic": "orders"',
                                                                                  f'"topic": "{topic}"'))

@@ -21,6 +21,7 @@ from botocore.credentials import Credentials
 from contract import PATIENT
 from peer import Message
 from stage import FAILED, SUCCEEDED, Receiver, Reply, Stage, event, stop
+from stream import faults_of_stream, reader_of, wait_for_first_try, writer_of
 from testkit.certificates import new_certificate
 
 ROLE = Credentials("ASIAROLE", "secret-of-the-role", "token/of+the=role" * 60)
@@ -111,6 +112,17 @@ class Sending:
             self.stage.waybill("put", Path(file).resolve())
         self.finish(self.relay())
         self.assertEqual((len(self.audit()), max(self.amazon.sizes)), (self.stage.count(), 10))
+
+    def test_plain_url_brings_a_steady_stream_to_a_receiver_that_joins_in_the_middle(self):
+        """The two options belong to the address of the stand-in."""
+        address = f"{self.service}://127.0.0.1:{self.amazon.port}/{ACCOUNT}/{self.name}"
+        self.stage.run("relay", "--to", f"{address}?tls=no&region={REGION}")
+
+        def join():
+            wait_for_first_try(self.stage)
+            return reader_of(self, self.name)
+
+        self.assertEqual(faults_of_stream(writer_of(self.stage), join, self.stage.log), [])
 
     def test_headers_beyond_the_limit_of_ten_attributes_arrive_packed_in_one_json_attribute(self):
         self.name = self.create(str(uuid.uuid4()))

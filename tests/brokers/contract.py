@@ -14,6 +14,7 @@ from unittest import mock
 
 from peer import Message
 from stage import FAILED, Receiver, Stage, event, stop
+from stream import faults_of_stream, reader_of, wait_for_first_try, writer_of
 from testkit.certificates import new_certificate
 
 # Where a test is not about them, no time limit shall run out on a busy machine.
@@ -100,6 +101,18 @@ class Contract:
             for at, payload in enumerate(payloads)))
         self.finish(self.relay("--workers", "2"))
         self.assertEqual(len(self.audit()), 304)
+
+    def test_plain_url_brings_a_steady_stream_to_a_receiver_that_joins_in_the_middle(self):
+        late = "late-" + self.topic
+        self.stage.run("relay", "--to", self.peer.plain_url(late))
+
+        def join():
+            wait_for_first_try(self.stage)
+            self.peer.create(late)
+            return reader_of(self.peer, late)
+
+        self.assertEqual(faults_of_stream(writer_of(self.stage), join, self.stage.log,
+                                          misses_the_start=not self.peer.keeps_for_late_receivers), [])
 
     def test_binary_mode_sends_cloudevent_attributes_as_headers(self):
         self.put([1], routing_key="eu", event_headers={"X-Request-Id": "r 7"})

@@ -5,7 +5,7 @@ import struct
 from stage import FAILED, SUCCEEDED, event
 
 # With two records in a batch, several batches of one partition are under way when one of them is refused.
-SMALL_BATCHES = {"pipeline": "yes", "librdkafka": "batch.num.messages=2"}
+SMALL_BATCHES = {"librdkafka": "batch.num.messages=2"}
 
 
 class KafkaPipeline:
@@ -22,9 +22,15 @@ class KafkaPipeline:
 
     def test_pipeline_sends_the_records_of_a_key_together(self):
         self.put(range(200), aggregates=1)
-        self.finish(self.relay(pipeline="yes"))
+        self.finish(self.relay())
         self.audit()
         self.assertGreater(self.largest_record_batch(), 1)
+
+    def test_pipeline_no_sends_the_records_of_a_key_one_at_a_time(self):
+        self.put(range(20), aggregates=1)
+        self.finish(self.relay(pipeline="no"))
+        self.audit()
+        self.assertEqual(self.largest_record_batch(), 1)
 
     def test_pipeline_writes_no_later_record_of_a_key_after_the_broker_refuses_one(self):
         """E0 is the first record that its partition gets from the producer; E61 and E122 are amid others."""

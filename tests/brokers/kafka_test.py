@@ -74,7 +74,7 @@ class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, Kafk
                     shop.execute("INSERT INTO outboxevent VALUES (?, ?, ?, 'T', ?)",
                                  [f"N{9 - place}", self.topic, key, payload])
                     shop.execute("DELETE FROM outboxevent")
-        self.stage.waybill("relay", "--order", "aggregate", "--drain", "--to",
+        self.stage.waybill("relay", "--drain", "--to",
                            self.peer.url("{topic}", mode=mode, timeout="60s"), store=store)
         return [(each.native["key"], each.headers, each.body, each.native["partition"])
                 for each in self.peer.read(topic)]

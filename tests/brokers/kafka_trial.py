@@ -36,8 +36,9 @@ def rate(peer: Kafka, prepared: Stage, options: argparse.Namespace) -> tuple[flo
             shutil.copy(file, stage.folder)
         healthy = "topic LIKE 'orders-%'"
         last = stage.rows("event_no", healthy)[-1][0]
+        stage.waybill("rules", f"order={options.order}")
         started = time.monotonic()
-        relay = stage.run("relay", "--to", peer.url("{topic}"), "--order", options.order, "--batch", options.batch)
+        relay = stage.run("relay", "--to", peer.url("{topic}"), "--batch", options.batch)
         # The cheap question first: counting would take the processor from the relay.
         stage.wait(lambda: stage.count("event_no = ? AND publish_status = ?", last, SUCCEEDED), 3600)
         stage.wait(lambda: not stage.count(f"{healthy} AND publish_status <> ?", SUCCEEDED), 3600)

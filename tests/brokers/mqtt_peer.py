@@ -8,7 +8,7 @@ from peer import Message, Peer, eventually
 
 class Mqtt(Peer):
     kind, prefix = "mqtt", ""
-    has_positions = False
+    has_positions = keeps_for_late_receivers = False
     # Mosquitto acknowledges from memory, and writes to disk when it is stopped.
     crash_signal = signal.SIGTERM
 
@@ -19,6 +19,11 @@ class Mqtt(Peer):
         """With client_id=None, the URL has none."""
         options = {"client_id": f"waybill-{topic}", **options}
         return super().url(topic, **{name: value for name, value in options.items() if value is not None})
+
+    def plain_url(self, topic):
+        return super().url(topic)
+
+    plain_source = plain_url
 
     @staticmethod
     def properties(packet, **values):

@@ -115,6 +115,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.assertEqual(self.numbers(), [2, 3, 4, 9, 10, 11, 12])
         self.assertEqual([(one["messages"], one["uncounted"]) for one in self.stage.stats()["source_losses"]], [(4, 0)])
         self.assertRegex(self.stage.waybill("stats").stdout, f"/{self.topic}: 4 messages lost, last at .*limits")
+        self.stage.make_room()  # Or check would also warn that no relay takes the events.
         self.assertIn("4 messages lost", self.stage.waybill("check", status=1).stdout)
         self.stage.waybill("check", "--lost-within", "0s")
 

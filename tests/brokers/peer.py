@@ -31,6 +31,7 @@ class Peer:
     login = ""
     is_source = True  # whether `waybill consume` can read it
     has_positions = True  # of the topics that create() makes
+    keeps_for_late_receivers = True  # Otherwise a receiver gets only what is published after it has subscribed.
     crash_signal = signal.SIGKILL
 
     def __init__(self, folder):
@@ -60,6 +61,13 @@ class Peer:
     def source(self, topic, **options):
         """The URL for `waybill consume`."""
         return self.url(topic, **options)
+
+    def plain_url(self, topic):
+        """Returns the URL with nothing but the address, the login and the topic."""
+        return self.url(topic)
+
+    def plain_source(self, topic):
+        return self.source(topic)
 
     def secure(self, login="waybill:waybill"):
         """Options of url() and source()."""

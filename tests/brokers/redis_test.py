@@ -217,16 +217,14 @@ class Redis(Contract, unittest.TestCase):
         self.peer = replica
         self.audit(may_repeat=True)
 
-    def test_the_production_preset_delivers_without_replicas_and_with_only_the_xadd_right(self) -> None:
-        self.stage.waybill("rules", "preset=production")
+    def test_the_default_of_all_replicas_delivers_without_replicas_and_with_only_the_xadd_right(self) -> None:
         self.peer.call("ACL SETUSER", "writer", "on", "nopass", "+xadd", f"~{self.topic}")
         for number, login in enumerate(("", "writer")):
             self.put([number])
             self.finish(self.relay(login=login))
         self.audit()
 
-    def test_with_a_preset_nothing_goes_to_a_primary_whose_replica_was_promoted(self) -> None:
-        self.stage.waybill("rules", "preset=production")
+    def test_nothing_goes_to_a_primary_whose_replica_was_promoted(self) -> None:
         old, self.peer = self.another_server(), self.another_server()
         self.peer.call("REPLICAOF", "127.0.0.1", old.port)
         self.stage.wait(lambda: old.call("INFO").get("slave0", {}).get("state") == "online")

@@ -1,4 +1,4 @@
-"""Lets Sentinel fail Redis over again and again, while relays deliver from stores that have a preset.
+"""Lets Sentinel fail Redis over again and again, while relays deliver.
 
 Three stores get events all the time. One has a relay that keeps running, and one a relay that is started anew at a
 random moment of each failover. The third delivers to a subscription. The trial fails if the last primary lacks an
@@ -63,8 +63,6 @@ def play(stack: contextlib.ExitStack, folder: Path, options: argparse.Namespace)
     hosts = ",".join(f"127.0.0.1:{node.port}" for node in nodes)
     stages = {name: stack.enter_context(contextlib.closing(Stage())) for name in ("running", "restarted", "subscribed")}
     urls = {name: f"redis://{hosts}/{name}{options.query}" for name in stages}
-    for stage in stages.values():
-        stage.waybill("rules", "preset=production")
     (stages["subscribed"].folder / "relay.toml").write_text(
         f'[[subscription]]\nname = "redis"\nto = "{urls["subscribed"]}"\nfrom = "start"\n')
     stages["subscribed"].run("relay", "--config", "relay.toml")

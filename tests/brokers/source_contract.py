@@ -12,6 +12,7 @@ import time
 from contract import PATIENT
 from peer import Message
 from stage import FAILED, stop
+from stream import faults_of_stream, wait_for_first_try, writer_of
 
 LISTEN = ["--listen", "127.0.0.1:0"]
 
@@ -61,6 +62,18 @@ class SourceContract:
         self.write_numbers(range(5))
         self.consume(self.stage, accept="any", **self.only_new)
         self.assertEqual(self.numbers(), list(range(5)))
+
+    def test_source_with_a_plain_url_joins_a_steady_stream_in_the_middle(self):
+        sender = self.new_stage()
+        sender.run("relay", "--to", self.peer.plain_url(self.topic))
+
+        def join():
+            wait_for_first_try(sender)
+            self.stage.run("consume", self.peer.plain_source(self.topic))
+            return lambda: [number for (number,) in self.stage.rows("event_payload ->> 'number'")]
+
+        self.assertEqual(faults_of_stream(writer_of(sender), join, lambda: sender.log() + self.stage.log(),
+                                          misses_the_start=not self.peer.keeps_for_late_receivers), [])
 
     def test_source_waits_for_room_in_the_store(self):
         self.subscribe()

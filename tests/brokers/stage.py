@@ -48,7 +48,7 @@ class Stage(World):
 
     def deliver(self, url, *words):
         (self.folder / "relay.toml").write_text(f'[[route]]\nto = {json.dumps(url)}\nbreaker = "200ms,1s"\n')
-        return self.run("relay", "--config", "relay.toml", "--order", "aggregate", *words)
+        return self.run("relay", "--config", "relay.toml", *words)
 
     def log(self):
         return "".join(file.read_text() for file in self.folder.glob("log"))

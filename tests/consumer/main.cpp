@@ -66,7 +66,6 @@ waybill::Route make_route(const waybill::TransportRegistry& transports, const st
 void deliver_all(waybill::IEventRepository& store, std::vector<waybill::Route> routes) {
   waybill::RelayOptions options;
   options.claim.owner = "consumer";
-  options.claim.ordering = waybill::Ordering::aggregate;
   waybill::NoTelemetry telemetry;
   waybill::Relay relay(
       store, std::move(routes), options, [] { return 0.0; }, telemetry);

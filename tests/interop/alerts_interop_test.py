@@ -86,7 +86,7 @@ def destination_story(story, names):
     url = hook.url + "/"
     try:
         if names is ROUTE:
-            words, chosen = ("--to", url), ()
+            words, chosen = ("--to", url + "?reject_on=400"), ()
             pause, resume = ("pause", "--all"), ("resume", "--all")
         else:
             world.waybill("subscriptions", "add", "billing", "--to", url + "?reject_on=400")
@@ -107,7 +107,7 @@ def destination_story(story, names):
         story.expect_of_each("paused", ["DestinationPaused"], port, {names["paused"]: 1})
         world.waybill(*resume)
         hook.status = 500
-        world.put([event(number) for number in (11, 12, 13)])
+        world.put([event(number, number) for number in (11, 12, 13)])
         story.expect_of_each("failing", ["DestinationFailing"], port, {names["paused"]: 0, names["failing"]: 1})
         hook.status = 200
         world.waybill("retry", "--status", "failed")
@@ -149,7 +149,7 @@ def source_story(story, _):
         story.world.put([event(1)])
         story.expect_of_each("only a consumer runs", ["RelayMissing"], port, {**well, PENDING: 1})
 
-        story.start("relay", "--to", "stdout:", store="sqlite:events.db?profile=device")
+        story.start("relay", "--to", "stdout:", "--write-once=false", store="sqlite:events.db?profile=device")
         story.expect_of_each("an unlisted relay runs", [], port, {**well, PENDING: 0, "waybill_backlog_events": 0})
         consumer.kill()
         story.expect("the consumer was killed", ["SourceDown"], [story.page(story.serve, {"waybill_source_up": 0})])

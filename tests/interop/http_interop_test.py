@@ -73,7 +73,8 @@ class HttpInterop(unittest.TestCase):
     def test_a_receiver_with_another_secret_refuses(self):
         _, lines = self.deliver("binary", [SECRET], [NEXT_SECRET])
         self.assertEqual(lines, [])
-        self.assertEqual(self.world.stats()["dead"], 3)
+        stats = self.world.stats()
+        self.assertEqual((stats["by_status"]["succeeded"], stats["dead"]), (0, 0))
         self.assertIn("HTTP 400: No matching signature", self.world.waybill("show", "E1").stdout)
 
     def test_a_killed_relay_loses_nothing(self):
@@ -120,7 +121,7 @@ class HttpInterop(unittest.TestCase):
         self.assertEqual(self.world.attempts(), 0)
         stop(relay)
 
-    def test_retry_after_holds_back_the_whole_route(self):
+    def test_retry_after_holds_back_its_event_and_costs_no_attempt(self):
         throttled = Reply(429, headers={"Retry-After": "2"})
         application = self.enterContext(Receiver(lambda request: throttled if request.number == 5 else 204))
         self.world.put([event(number, number) for number in range(50)])
@@ -129,7 +130,9 @@ class HttpInterop(unittest.TestCase):
         stop(relay)
         self.assertEqual(self.world.attempts(), 0)
         self.assertEqual(len(application.requests), 51)
-        self.assertGreaterEqual(application.requests[5].time - application.requests[4].time, 1.9)
+        refused = application.requests[4]
+        (again,) = (one for one in application.requests[5:] if one.headers["ce-id"] == refused.headers["ce-id"])
+        self.assertGreaterEqual(again.time - refused.time, 1.9)
 
 
 class Tls(unittest.TestCase):

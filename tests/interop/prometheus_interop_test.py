@@ -54,7 +54,7 @@ class Pages(Watched):
             promtool("check", "metrics", text=get(port, "/metrics")[1])
 
     def test_event_types_whose_bytes_are_not_utf_8_give_no_series_twice(self):
-        self.world.put([event(1), event(2)])
+        self.world.put([event(1, 1), event(2, 2)])
         self.sql("UPDATE biz_outbox_event SET event_type = CAST(iif(event_no = 'E1', x'41e4', x'41f6') AS TEXT)")
         port = self.start("relay", "--to", "stdout:")
         eventually(lambda: '{route="*=stdout:",event_type="A?"} 2\n' in get(port, "/metrics")[1])
@@ -65,7 +65,7 @@ class Pages(Watched):
         hook = self.destination(lambda number: 204 if number <= 2 else 400)
         self.world.waybill("subscriptions", "add", "billing", "--to", hook + "?reject_on=400")
         self.world.put([event(1)])
-        port = self.start("relay", "--to", hook, "--allow-destination", hook + "*")
+        port = self.start("relay", "--to", hook + "?reject_on=400", "--allow-destination", hook + "*")
 
         def series(name):
             return {tuple(labels.values()): value for one, labels, value in samples(get(port, "/metrics")[1])
@@ -74,9 +74,9 @@ class Pages(Watched):
         eventually(lambda: len(series("events_delivered")) == 2)
         before = {name: series(name) for name in ("events_failed", "events_rejected", "events_dead", "route_failures")}
         self.assertEqual({value for one in before.values() for value in one.values()}, {0})
-        self.world.put([event(2), event(3, event_type="NEW")])
+        self.world.put([event(2, 2), event(3, 3, event_type="NEW")])
         eventually(lambda: sum(series("events_dead").values()) == 4)
-        for route in ("*=" + hook, "subscription:billing"):
+        for route in (f"*={hook}?reject_on=400", "subscription:billing"):
             for name in ("events_failed", "events_rejected", "events_dead"):
                 self.assertLessEqual({(route,), (route, "ORDER_PAID")}, set(before[name]))
             self.assertEqual(series("events_dead")[route, "ORDER_PAID"], 1)
@@ -168,7 +168,8 @@ class Books(Watched):
 
     def test_the_books_close_at_any_moment_while_all_work(self):
         answers = itertools.cycle([204, 204, 500, 204, 400, 204])
-        port = self.start("relay", "--to", self.destination(lambda _: next(answers)), "--retry", "20ms")
+        hook = self.destination(lambda _: next(answers)) + "?reject_on=400"
+        port = self.start("relay", "--to", hook, "--retry", "20ms")
         operators = [("retry", "--status", "dead"), ("cancel", "--aggregate", "ORDER/3"),
                      ("archive", "--older-than", "10ms"), ("purge", "--older-than", "3s")]
         threads = [self.repeat(self.produce)]
@@ -219,7 +220,7 @@ class Monitoring(Watched):
         source = f"nats://127.0.0.1:{free_port()}/x"
         if self.world.waybill("consume", source, "--check", status=None).returncode != 0:
             self.skipTest("this build has no consumer for NATS")
-        self.world.put([event(number) for number in range(40)])
+        self.world.put([event(number, number) for number in range(40)])
         self.sql("UPDATE biz_outbox_event SET publish_status = 1, locked_by = 'dead relay', lock_until = 1 "
                  "WHERE event_no = 'E0'")
         self.sql("INSERT INTO waybill_counter VALUES ('dropped', 1), ('dropped:*', 1), ('last_salvage', 1)")
@@ -232,7 +233,8 @@ class Monitoring(Watched):
             return next(answers)
 
         self.world.waybill("subscriptions", "add", "nobody", "--to", "stdout:", "--type", "none")
-        ports = {"relay": self.start("relay", "--retry", "10ms", "--to", self.destination(answer), store=store),
+        hook = self.destination(answer) + "?reject_on=400"
+        ports = {"relay": self.start("relay", "--retry", "10ms", "--write-once=false", "--to", hook, store=store),
                  "serve": self.start("serve", store=store),
                  "consume": self.start("consume", source, store=store)}
         for port, name in itertools.product(ports.values(), ("waybill_source_up", "waybill_destination_up")):
