@@ -19,6 +19,7 @@
 #include "waybill/subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/sources.hpp"
+#include "waybill/verdict.hpp"
 
 namespace waybill::test {
 namespace {
@@ -95,7 +96,6 @@ RelayService log_relay(const std::shared_ptr<ListLog>& log, const Store& store, 
   const auto handlers = std::make_shared<HandlerMap>();
   handlers->add("*", std::move(handler));
   ServiceOptions options{.stores = {{.store = store, .routes = {{.url = "handler:"}}, .sources = {log_source(log)}}}};
-  options.ordering = Ordering::aggregate;
   options.retry = RetryPolicy::parse("1ms");
   return {options, builtin_connectors({}, handlers)};
 }
@@ -231,6 +231,17 @@ TEST_CASE_METHOD(WithFullBuffer, "an unreadable log row stops blocking once anot
   log->confirmed = 1;
   log->has_rival = false;
   expect_the_rest_from(1);
+}
+
+TEST_CASE_METHOD(WithFullBuffer, "an unreadable log row shows as blocking its aggregate, and not as a wrong clock") {
+  log->rows.resize(3);
+  log->rows.front().fields.emplace_back(LogRow::kFlaw, "a column is missing");
+  takes = true;
+  RelayService relay = new_relay();
+  relay.start();
+  const auto summary = [&] { return judge_health(*store.connect(), {}).summary(); };
+  REQUIRE(eventually([&] { return summary().find("2 events for *=handler: are blocked") != std::string::npos; }));
+  CHECK(summary().find("future") == std::string::npos);
 }
 
 TEST_CASE("a waybill.unreadable event goes only to a subscription that names that type exactly") {

@@ -125,15 +125,26 @@ bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string
 }
 
 // A store in memory takes no dead events, and the log still has their rows. A placeholder that is never due is stored
-// for each, so that the later events of its aggregate wait.
+// for each, so that the later events of its aggregate wait. It must at no moment look like a scheduled event, which
+// holds up nothing (is_scheduled()). So it is appended as if created at its due time, and then becomes one that was
+// tried, since `check` would take a creation in the future for a wrong clock.
 void MessageSink::store_blocking_placeholders(std::span<const NewEvent> dead) {
   if (!undecorated_store_.store_traits().is_in_memory) return;
+  const Timestamp now = undecorated_store_.now();
+  const auto mark_as_tried = [now](Event& event) {
+    event.last_publish_time = event.create_time = now;
+    return true;
+  };
   for (NewEvent event : dead) {
     if (event.aggregate_type == kDeadMessageAggregateType) continue;
     event.event_payload = "0";
-    event.next_retry_time = SystemClock{}.now() + kNeverDueDelay;
+    event.create_time = event.next_retry_time = now + kNeverDueDelay;
     const AppendResult result = undecorated_store_.append({&event, 1}).front();
-    if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
+    if (result.status != AppendStatus::inserted) continue;
+    if (on_inserted_) on_inserted_(result.id);
+    EventFilter filter;
+    filter.ids = {result.id};
+    (void)undecorated_store_.change(filter, {.kind = EventChange::Kind::correct_times, .correct = mark_as_tried}, 1);
   }
 }
 
