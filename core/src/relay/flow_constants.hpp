@@ -55,8 +55,8 @@ inline constexpr double kRefusedWaitGrowthFactor = 1.5;
 inline constexpr Duration kMaxRefusedEventDelay = 5min;
 /// The most refused events that are remembered for one endpoint. They take about 6 MB.
 inline constexpr std::size_t kMaxRememberedRefusals = 100'000;
-/// The longest retry delay after a failure that cost no attempt, for an event with a limit of its own. The first delay
-/// of its policy may be minutes, and an event must be available as a probe sooner.
+/// The longest retry delay after a failure that cost no attempt, if the endpoint was unavailable or the event has a
+/// limit of its own. The first delay of a policy may be an hour, and an event must be available as a probe sooner.
 inline constexpr Duration kMaxUnchargedRetryDelay = 5s;
 
 // Limits.

@@ -345,7 +345,8 @@ Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& o
   const Duration retry_after = is_kept_here ? 0s : retry_after_of(outcome);
   if (!needs_success_between_failures(event, settings))
     return std::max(retry_after, std::min(settings.retry_policy->delay(1, 0), kMaxUnchargedRetryDelay));
-  return std::max(retry_after, settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0));
+  const Duration delay = settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0);
+  return std::max(retry_after, outcome.kind == Kind::unavailable ? std::min(delay, kMaxUnchargedRetryDelay) : delay);
 }
 
 void FlowControl::extend_failure_run(const Event& event, const Outcome& outcome, FailureWeight weight,

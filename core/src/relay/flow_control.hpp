@@ -34,8 +34,8 @@
 //     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
 //  5. In the relay's next step, OutcomeSettler::settle_without_attempt() has the event stored as failed with an
 //     unchanged `retry_count`. So no number of 429s makes an event dead. uncharged_retry_delay() gives its due time:
-//     after the Retry-After or the retry delay, whichever is longer. The Retry-After of an endpoint that is down stays
-//     in memory instead, where `waybill try` can overrule it.
+//     after the Retry-After or a retry delay of up to 5 seconds, whichever is longer. The Retry-After of an endpoint
+//     that is down stays in memory instead, where `waybill try` can overrule it.
 //  6. When the event is due, a claim takes it again, as far as claim_limit() and retry_limit() allow.
 //  7. If it gets another 429 although other events were delivered in between, track_refusal() concludes that the
 //     refusal is specific to this event. The event then waits alone, 1.5 times as long each time, up to 5 minutes (or
