@@ -149,10 +149,8 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   last_held_events_at_ = window_.stopwatch_time();
   throttle_.set_time_at_stopwatch_zero(LockedGate(*route_.gate).flow_time_from_store_time(now) - last_held_events_at_);
   store_time_at_stopwatch_zero_ = now - last_held_events_at_;
-  // An event that is spared in this way does not die, even on its last attempt. So no later event of its aggregate may
-  // pass it, even under DeadHead::skip.
   ClaimSettings terms{.ordering = options.claim.ordering,
-                      .dead_head = was_failing_at_claim ? DeadHead::block : options.claim.dead_head,
+                      .dead_head = options.claim.dead_head,
                       .budget_per_delivery = delivery_budget_of(route_, left),
                       .start_deadline = last_held_events_at_ + std::min(kMaxWaitInWindow, left),
                       .pass = std::make_shared<Gate::Pass>(std::move(pass)),

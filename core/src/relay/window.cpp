@@ -29,8 +29,11 @@ constexpr Duration kSlowAggregateHeadThreshold = std::chrono::seconds{1};
 constexpr const char* kBehindFailureReason = "an earlier event of its aggregate was not delivered";
 
 bool stops_aggregate(const ClaimSettings& terms, const Event& event, const Outcome& outcome) {
+  // At a failing destination an event may be spared its last attempt, so only a rejection is sure to make it dead.
+  const bool dies =
+      terms.was_failing_at_claim ? outcome.kind == Outcome::Kind::rejected : makes_event_dead(event, outcome);
   return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
-         !(terms.dead_head == DeadHead::skip && makes_event_dead(event, outcome));
+         !(terms.dead_head == DeadHead::skip && dies);
 }
 
 }  // namespace
