@@ -497,6 +497,4 @@ std::string failures_text(const Event& event) {
          (event.max_retry_count == 1 ? " time" : " times");
 }
 
-std::string problem_text_with_advice(const Problem& problem) { return problem.detail + " -> " + cure_for(problem); }
-
 }  // namespace waybill::admin

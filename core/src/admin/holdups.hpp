@@ -105,7 +105,5 @@ class StoreInspector {
 [[nodiscard]] std::string backlog_text(std::uint64_t events, std::uint64_t deliveries);
 /// Returns a text like `failed 1 of 5 times`.
 [[nodiscard]] std::string failures_text(const Event& event);
-/// Returns the problem's description and the advice on how to fix it, in one line.
-[[nodiscard]] std::string problem_text_with_advice(const Problem& problem);
 
 }  // namespace waybill::admin

@@ -118,8 +118,8 @@ StoredOutages parse_outages(std::string_view text) {
   return outages;
 }
 
-/// Relays write the entry if they have `pause_after` or `on-failing=wait`. If it is lost, outages are timed from the
-/// start again, and a pending `paused` or `resumed` event is never appended.
+/// If the entry is lost, outages are timed from the start again, and a pending `paused` or `resumed` event is never
+/// appended.
 constexpr Note<StoredOutages> kOutagesNote{"outages", parse_outages, serialize_outages};
 
 /// The numbers of both events of an outage begin with this text.

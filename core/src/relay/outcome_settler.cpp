@@ -267,8 +267,8 @@ void OutcomeSettler::settle_unsent_or_refused(const AttemptContext& attempted, c
 }
 
 // The event gets a new due time, which puts it behind the other events, so that the next probe is a different one. It
-// is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold
-// back during an outage and release after the first delivery, without another write to its row.
+// is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold back during
+// an outage and release after the first delivery, without another write to its row.
 void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                                             PendingSettlements& done) {
   Settlement settlement = uncharged_failure(event, outcome, route_.name, attempted.duration);

@@ -31,16 +31,10 @@ bool has_explicit_poll_interval(const ServiceOptions& options) {
 
 void apply_order_rules(const StoreRules& rules, std::optional<Ordering>& ordering, std::optional<DeadHead>& dead_head,
                        const StoreTraits& store, const LogSink& log) {
-  const std::string order = rules.resolve("order",
-                                          !ordering                         ? ""
-                                          : ordering == Ordering::aggregate ? "aggregate"
-                                                                            : "none",
-                                          log);
-  const std::string behind_dead = rules.resolve("dead-head",
-                                                !dead_head                    ? ""
-                                                : dead_head == DeadHead::skip ? "skip"
-                                                                              : "block",
-                                                log);
+  const char* const own_order = ordering == Ordering::aggregate ? "aggregate" : "none";
+  const char* const own_dead_head = dead_head == DeadHead::skip ? "skip" : "block";
+  const std::string order = rules.resolve("order", ordering ? own_order : "", log);
+  const std::string behind_dead = rules.resolve("dead-head", dead_head ? own_dead_head : "", log);
   ordering = order == "none" ? Ordering::none : Ordering::aggregate;
   if (!behind_dead.empty())
     dead_head = behind_dead == "skip" ? DeadHead::skip : DeadHead::block;

@@ -19,8 +19,8 @@ struct SchemeTraits {
   bool requires_single_store{false};
   /// It limits the calls of all workers itself, and each of its slots takes many events.
   bool limits_own_concurrency{false};
-  /// One worker reads the store while another waits for the receipts. A program or a handler
-  /// may not expect two calls at once, so this is not the default.
+  /// One worker reads the store while another waits for the receipts. A program or a handler may not expect two calls
+  /// at once, so this is not the default.
   bool gains_from_second_worker{false};
 };
 

@@ -40,6 +40,8 @@ bool has_retained_log_changed(const SourceStatus& one, const SourceStatus& other
   return one.held_bytes.value_or(0) >> 24U != other.held_bytes.value_or(0) >> 24U;
 }
 
+std::string text_with_advice(const Problem& problem) { return problem.detail + " -> " + cure_for(problem); }
+
 }  // namespace
 
 StatusWriter::StatusWriter(Dependencies parts) : dependencies_(parts) {
@@ -262,7 +264,7 @@ void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
     const std::uint64_t count = count_unroutable(store, routes);
     const bool is_logged = std::exchange(logged_unroutable_count_, count) == count;
     if (count > 0 && !(closing_ && is_logged))
-      dependencies_.plan.log(LogLevel::warning, admin::problem_text_with_advice(admin::unroutable_problem(
+      dependencies_.plan.log(LogLevel::warning, text_with_advice(admin::unroutable_problem(
                                                     count, store.backlog_by_channel(), routes, false)));
   });
 }
@@ -276,7 +278,7 @@ void StatusWriter::warn_of_blocked_events(IEventRepository& store) noexcept {
     for (const Problem& one : admin::find_blockage_problems(store, dependencies_.routes)) {
       const std::string& key = lasting.emplace_back(std::string{to_string(one.kind)} + one.name + one.holder);
       if (std::find(logged_problem_keys_.begin(), logged_problem_keys_.end(), key) == logged_problem_keys_.end())
-        dependencies_.plan.log(LogLevel::warning, admin::problem_text_with_advice(one));
+        dependencies_.plan.log(LogLevel::warning, text_with_advice(one));
     }
     logged_problem_keys_ = std::move(lasting);
   });

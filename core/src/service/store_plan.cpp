@@ -270,11 +270,10 @@ PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventRepository&
       route.event_types = plan_.connectors.event_types_of(route.url);
       restrict_to_handled_types(*plan_.gates[at], route, plan_.log);
     }
-  // A route such as Kafka's gets a second worker, which reads the store while the first waits
-  // for receipts. That is not done if the number of workers was set, or if other stores share the destination.
-  const bool names_workers =
-      given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
-  if (names_workers) return;
+  // A route such as Kafka's gets a second worker, which reads the store while the first waits for receipts. That is not
+  // done if the number of workers was set, or if other stores share the destination.
+  const std::vector<std::string>& named = given.options.named;
+  if (given.options.workers != 1 || std::count(named.begin(), named.end(), "workers") != 0) return;
   for (std::size_t at = 0; at < plan_.worker_counts.size(); ++at)
     if (const RouteOptions& route = plan_.served.routes[at];
         traits_of_scheme(route.url).gains_from_second_worker && !route.workers && !plan_.destinations[at]->is_shared())

@@ -15,7 +15,7 @@ namespace {
 /// The service has one route and no subscriptions. It does maintenance only for the store's rules of retention.
 std::unique_ptr<RelayService> make_handler_relay_service(const Store& store, const HandlerRelayOptions& given,
                                                          const std::shared_ptr<const HandlerMap>& handlers) {
-  if (handlers->empty()) throw ConfigError("a relay without handlers would make every event dead; call on() first");
+  if (handlers->empty()) throw ConfigError("a relay without handlers would deliver nothing; call on() first");
   ServiceOptions options;
   options.stores.push_back(
       {.store = store, .routes = {{RoutePattern::parse(given.pattern), "handler:"}}, .telemetry = given.telemetry});

@@ -50,8 +50,7 @@ constexpr std::array<OptionSpec, 28> kHttpOptions{{
      "HTTP statuses that count as delivered, such as 409,412, or a class such as 3xx"},
     {"retry_on", OptionType::text, "",
      "HTTP statuses after which the event is retried, as most 4xx and 5xx are by default; the class 4xx leaves out "
-     "401, "
-     "407, 410 and 429, which by default pause requests (see wait_on)"},
+     "401, 407, 410 and 429, which by default pause requests (see wait_on)"},
     {"reject_on", OptionType::text, "",
      "HTTP statuses that reject the event for good; the other statuses keep their meaning"},
     {"wait_on", OptionType::text, "",
