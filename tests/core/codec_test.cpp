@@ -428,7 +428,7 @@ TEST_CASE("all columns are written in the table's order") {
         R"({"id":"9223372036854775807","event_no":"E-1","aggregate_type":"ORDER","aggregate_id":"42",)"
         R"("event_type":"CREATED","event_version":1,"event_source":"waybill","publish_channel":"MQ","topic":null,)"
         R"("routing_key":null,"event_payload":{"a": 1.0},"event_headers":null,"publish_status":3,"retry_count":2,)"
-        R"("max_retry_count":5,"next_retry_time":null,"locked_by":"me","lock_until":null,)"
+        R"("max_retry_count":40,"next_retry_time":null,"locked_by":"me","lock_until":null,)"
         R"("last_publish_time":"1970-01-01T00:00:00.000000Z","published_time":null,"fail_reason":"say \"no\"\n",)"
         R"("trace_id":null,"remark":null,"version":3,"deleted":1,"create_time":"1970-01-01T00:00:00.000000Z",)"
         R"("update_time":"1970-01-01T00:00:00.000000Z"})");

@@ -46,21 +46,19 @@ void check_bounds(Duration delay, Duration plain, double jitter) {
   RC_ASSERT(static_cast<double>(delay.count()) <= static_cast<double>(plain.count()) * (1 + jitter) + 1);
 }
 
-TEST_CASE("the default schedule is the seed's") {
+TEST_CASE("the default policy begins within a second, and spans more than three days") {
   const RetryPolicy policy;
-  CHECK(policy.delay(1, 0) == 1min);
-  CHECK(policy.delay(2, 0) == 5min);
-  CHECK(policy.delay(3, 0) == 30min);
-  CHECK(policy.delay(4, 0) == 2h);
-  CHECK(policy.delay(5, 0) == 2h);
-  CHECK(policy.delay(1'000'000, 0) == 2h);
-  CHECK(policy.delay(1, 0.5) == 63s);
-  CHECK(policy.to_string() == "1m,5m,30m,2h");
+  CHECK(policy.delay(1, 0) == 500ms);
+  CHECK(policy.delay(2, 0) == 750ms);
+  CHECK(policy.delay(1'000'000, 0) == 6h);
+  CHECK(policy.delay(1, 0.5) == 525ms);
+  CHECK(std::chrono::floor<std::chrono::hours>(policy.total_delay()) == 87h);
+  CHECK(policy.to_string() == "exponential:500ms,1.5,6h;attempts=40");
 }
 
 TEST_CASE("fewer than one failure counts as one") {
-  CHECK(RetryPolicy{}.delay(0, 0) == 1min);
-  CHECK(RetryPolicy{}.delay(-3, 0) == 1min);
+  CHECK(RetryPolicy{}.delay(0, 0) == 500ms);
+  CHECK(RetryPolicy{}.delay(-3, 0) == 500ms);
 }
 
 TEST_CASE("random numbers outside 0 to 1 stay within the jitter") {
@@ -121,7 +119,7 @@ TEST_CASE("the destination's wish can only put an event off, by a day at most") 
   });
   CHECK(RetryPolicy{}.next_time(kNow, 1, 0, Duration::max()) == kNow + 24h);
   CHECK(RetryPolicy{}.next_time(kNow, 1, 0, 90s) == kNow + 90s);
-  CHECK(RetryPolicy{}.next_time(kNow, 1, 0, 10s) == kNow + 60s);
+  CHECK(RetryPolicy{}.next_time(kNow, 1, 0, 100ms) == kNow + 500ms);
 }
 
 TEST_CASE("a policy survives being written and read") {
@@ -141,7 +139,7 @@ TEST_CASE("a policy survives being written and read") {
 }
 
 TEST_CASE("policies are read from text") {
-  CHECK(RetryPolicy::parse("1m,5m,30m,2h").to_string() == RetryPolicy{}.to_string());
+  CHECK(RetryPolicy::parse("60s,5m,30m,2h").to_string() == "1m,5m,30m,2h");
   CHECK(RetryPolicy::parse("10s;jitter=0").delay(1, 0.9) == 10s);
   const RetryPolicy policy = RetryPolicy::parse("exponential:1s,2,1h;jitter=0.2");
   CHECK(policy.delay(1, 0) == 1s);
@@ -199,8 +197,40 @@ TEST_CASE("a policy may say how many attempts it is made for") {
   const RetryPolicy policy = RetryPolicy::parse("1s,1m;attempts=6;jitter=0");
   CHECK(policy.to_string() == "1s,1m;jitter=0;attempts=6");
   CHECK(policy.total_delay() == 4min + 1s);
-  for (const char* wrong : {"1s;attempts=", "1s;attempts=4", "1s;attempts=10001", "1s;attempts=6;attempts=7", "1s;"})
+  CHECK(RetryPolicy::parse("1s;attempts=1").attempt_limit() == 1);
+  CHECK(RetryPolicy::parse("1s").attempt_limit() == kDefaultAttempts);
+  for (const char* wrong : {"1s;attempts=", "1s;attempts=0", "1s;attempts=10001", "1s;attempts=6;attempts=7", "1s;"})
     CHECK_THROWS_AS(RetryPolicy::parse(wrong), ConfigError);
+}
+
+TEST_CASE("an event with fewer attempts than its policy names has longer delays, of which the last is the cap") {
+  check_property("the delays rise to the cap, and are never shorter than the policy's own", [] {
+    const Exponential given = any_exponential();
+    RC_PRE(given.base > 0s);
+    const int attempts = *rc::gen::inRange(3, 200);
+    const int limit = *rc::gen::inRange(2, attempts);
+    const RetryPolicy policy = RetryPolicy::parse(given.policy().to_string() + ";attempts=" + std::to_string(attempts));
+    Duration before{0};
+    for (int failures = 1; failures < limit; ++failures) {
+      const Duration delay = policy.delay(failures, 0, limit);
+      RC_ASSERT(delay >= std::max(before, policy.delay(failures, 0)));
+      check_bounds(policy.delay(failures, any_random(), limit), delay, given.jitter);
+      before = delay;
+    }
+    RC_ASSERT(before == given.cap);
+  });
+  const auto seconds_after = [](int failures) { return RetryPolicy{}.delay(failures, 0, 5) / 1s; };
+  CHECK(std::vector<std::int64_t>{seconds_after(1), seconds_after(2), seconds_after(3), seconds_after(4)} ==
+        std::vector<std::int64_t>{7, 103, 1498, 21'600});
+}
+
+TEST_CASE("a limit changes no delay of a list, of a policy without attempts, or of one with no more than the limit") {
+  for (const char* text : {"1s,1m;attempts=40", "exponential:1s,2,1h", "exponential:1s,2,1h;attempts=5",
+                           "exponential:1s,2,1h;attempts=3", "exponential:0s,2,1h;attempts=40"}) {
+    CAPTURE(text);
+    const RetryPolicy policy = RetryPolicy::parse(text);
+    for (int failures = 1; failures < 5; ++failures) CHECK(policy.delay(failures, 0, 5) == policy.delay(failures, 0));
+  }
 }
 
 }  // namespace

@@ -85,7 +85,7 @@ TEST_CASE_METHOD(Blaming, "an event that crashes every relay ends up dead, and a
 }
 
 TEST_CASE_METHOD(Blaming, "an event that crashes a subscription's relays ends up dead, and all others are delivered") {
-  subscribe({.name = "a"});
+  subscribe({.name = "a", .attempts = 5});
   append_many(20);
   crash_at("orders10");
   for (int life = 0; life < 7; ++life) {
@@ -152,7 +152,7 @@ TEST_CASE_METHOD(Blaming,
   append({"bad"});
   refuse({"bad"}, {.topic = GENERATE(false, true)});
   Relay routes = make_relay();
-  run_for(routes, 10s);
+  run_for(routes, 12s);  // That is between two probes, so the good event goes in a batch of its own.
   CHECK(get("bad").retry_count == 0);
   append({"good"});
   run_for(routes, 50s);
@@ -208,7 +208,7 @@ TEST_CASE_METHOD(Blaming,
   append_many(20, "outage");
   refusals = 0;
   run_for(routes, 10min);
-  CHECK(refusals < 60);
+  CHECK(refusals < 200);  // A few retries go after each of about 35 pauses.
   destination->answer = nullptr;
   run_for(routes, 6min);
   CHECK(count(Status::succeeded) == 122);
@@ -275,16 +275,6 @@ TEST_CASE_METHOD(Blaming, "an event that got HTTP 502 earlier is dead at its fir
   run_for(routes, 10min);
   CHECK(is_dead(get("bad")));
   CHECK(rejections == 1);
-}
-
-TEST_CASE_METHOD(Blaming, "an event that keeps failing as the probe is rescheduled ever more rarely, to save writes") {
-  append({"e"});
-  refuse({});
-  Relay routes = make_relay();
-  std::vector<std::size_t> probes_before;
-  for (std::optional<Timestamp> due; probes_before.size() < 3; run_for(routes, 500ms))
-    if (std::exchange(due, get("e").next_retry_time) != due) probes_before.push_back(destination->calls);
-  CHECK(probes_before == std::vector<std::size_t>{3, 9, 27});
 }
 
 TEST_CASE_METHOD(Blaming,

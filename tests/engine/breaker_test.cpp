@@ -32,10 +32,13 @@ std::size_t deliver_all_admitted(Gate& gate, Timestamp now) {
   return events;
 }
 
-TEST_CASE("each failed probe doubles the pause, up to the longest") {
+TEST_CASE("a pause is a fifth of the outage so far, within the first and the longest") {
   Gate gate(BreakerOptions{1s, 5s});
   Timestamp now = kNow;
-  for (const Duration pause : {1s, 2s, 4s, 5s, 5s}) REQUIRE(sit_out_a_pause(gate, now) == pause);
+  for (const auto& [outage, pause] : {std::pair{0s, 1s}, {3s, 1s}, {10s, 2s}, {20s, 4s}, {60s, 5s}}) {
+    now = kNow + outage;
+    REQUIRE(sit_out_a_pause(gate, now) == pause);
+  }
   REQUIRE(deliver_all_admitted(gate, now) == 1);
   REQUIRE(sit_out_a_pause(gate, now) == 1s);
 }
@@ -57,15 +60,12 @@ TEST_CASE("pauses are read from a text") {
     REQUIRE_THROWS_AS(BreakerOptions::parse(text), ConfigError);
 }
 
-TEST_CASE("circuit breaker pauses that the user has configured double each time") {
-  const auto fourth_pause = [](BreakerOptions options) {
-    Gate gate(options);
-    Timestamp now = kNow;
-    for (int probe = 0; probe < 3; ++probe) sit_out_a_pause(gate, now);
-    return sit_out_a_pause(gate, now);
-  };
-  CHECK(fourth_pause({}) == 1s);
-  CHECK(fourth_pause(BreakerOptions::parse("1s,30s")) == 8s);
+TEST_CASE("pauses that the user has configured double with each failed probe, up to the longest") {
+  Gate gate(BreakerOptions::parse("1s,5s"));
+  Timestamp now = kNow;
+  for (const Duration pause : {1s, 2s, 4s, 5s, 5s}) REQUIRE(sit_out_a_pause(gate, now) == pause);
+  REQUIRE(deliver_all_admitted(gate, now) == 1);
+  REQUIRE(sit_out_a_pause(gate, now) == 1s);
 }
 
 TEST_CASE("the destination's wish counts, also beyond the longest pause, but not beyond a day") {

@@ -41,18 +41,29 @@ class ClaimCost : public Engine {
   std::size_t batches{0};
 };
 
-TEST_CASE_METHOD(ClaimCost, "300 events of one aggregate that all end up dead are claimed once each, in 3 batches") {
+TEST_CASE_METHOD(ClaimCost, "300 events of one aggregate that are all rejected are claimed once each, in 3 batches") {
   options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
   options.claim.dead_head = DeadHead::skip;
-  const bool for_good = GENERATE(true, false);
-  append_run(300, for_good ? 5 : 1);
-  answer_with([&](const Event&) { return for_good ? Outcome::rejected("400") : Outcome::retry("500"); });
+  append_run(300);
+  answer_with([](const Event&) { return Outcome::rejected("400"); });
   Relay relay = make_relay();
   work_off(relay);
   CHECK(store->stats({}).dead == 300);
   CHECK(claims == 300);
   CHECK(batches == 3);
   CHECK(destination->seen.size() <= 900);  // a transport may send all that it is given
+}
+
+TEST_CASE_METHOD(ClaimCost, "events of one aggregate that fail their only attempt are claimed once each") {
+  options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
+  options.claim.dead_head = DeadHead::skip;
+  append_run(300, 1);
+  // If all failed, the destination would be failing, and they would keep their attempt.
+  answer_with([](const Event& event) { return event.topic == "odd" ? Outcome::delivered() : Outcome::retry("500"); });
+  Relay relay = make_relay();
+  work_off(relay);
+  CHECK(store->stats({}).dead == 150);
+  CHECK(claims == 300);
 }
 
 TEST_CASE_METHOD(ClaimCost, "300 ordered events that are each cancelled when dead take at most two claims each") {

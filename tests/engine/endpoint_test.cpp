@@ -131,8 +131,8 @@ TEST_CASE_METHOD(ManyEndpoints, "a host whose endpoints all time out is probed a
   Relay relay = worker(*store);
   run_for(relay, 2min);
   CHECK(gate->state().down_since);
-  // The pause is 30 s. Events that are not in doubt, and few addresses, have probes of their own.
-  CHECK(run_for(relay, 5min) <= (endpoints == 60 && silent.in_doubt ? 10U : 10U * appended));
+  // Five retries follow each of 12 pauses at most. Events that are not in doubt have probes of their own.
+  CHECK(run_for(relay, 5min) <= 12 * (silent.in_doubt ? 5U : appended));
   answers = {{"0", silent}};  // the oldest event must not be the only probe
   run_for(relay, 2min);
   CHECK(destination->delivered.size() == appended - 1);
@@ -183,7 +183,8 @@ TEST_CASE_METHOD(ManyEndpoints,
     append_for("wrong", 1);
     append_for("good", 1);
     run_for(relay, 0s);
-    REQUIRE(log.size() == (round < 9 ? 2U : 3U));  // The first failure and the first death are logged too.
+    const auto tells_of_run = [](const std::string& line) { return line.find("in a row") != line.npos; };
+    REQUIRE(std::count_if(log.begin(), log.end(), tells_of_run) == (round < 9 ? 0 : 1));
   }
   CHECK(log.back() == "*: 5 events in a row are dead at topic=wrong (400)");
 }

@@ -28,7 +28,7 @@ inline Outcome overload(std::optional<Duration> retry_after = {}) {
   return outcome;
 }
 
-/// An endpoint under a preset, with 16 slots and a timeout of 10 s.
+/// An endpoint with 16 slots and a timeout of 10 s.
 class Flowing {
  protected:
   struct Sent {
@@ -80,7 +80,7 @@ class Flowing {
   }
   [[nodiscard]] std::size_t rate() const { return limits().at(0).value; }
 
-  const RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
+  const RetryPolicy policy{};
   FlowSettings settings{{}, &policy, 10s};
   FlowControl flow;
   Timestamp now{kNow};

@@ -40,7 +40,7 @@ TEST_CASE("a gate lets all through, and says what is known of its destination") 
 
   pass = take_pass(gate, 5, kNow + 1s);
   CHECK(report_to(gate, pass, all(1, Outcome::unavailable("time-out")), kNow + 2s) == News::down);
-  CHECK(gate.state() == succeeding(100, {kNow, kNow + 4s, "time-out", kNow + 2s}));
+  CHECK(gate.state() == succeeding(100, {kNow, kNow + 3s, "time-out", kNow + 2s}));
   pass = take_pass(gate, 5, kNow + 4s);
   CHECK(report_to(gate, pass, all(1, Outcome::delivered()), kNow + 4s) == News::back);
   // What was wrong can still be read when it is over.

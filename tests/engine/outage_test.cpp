@@ -30,9 +30,9 @@ TEST_CASE_METHOD(Engine, "an outage burns no attempt, and the backlog drains at 
   clock->advance(1s);
   REQUIRE(relay.step().claimed == 1);  // the probe fails: one event only was tried
   REQUIRE(destination->seen == Numbers{"a", "b", "c", "a"});
-  clock->advance(1s);
-  REQUIRE(relay.step().claimed == 0);  // the pause has doubled
-  clock->advance(1s);
+  clock->advance(999ms);
+  REQUIRE(relay.step().claimed == 0);
+  clock->advance(1ms);
   destination->answer = nullptr;
   REQUIRE(relay.step().delivered == 1);  // one event goes first, then twice as many each time
   REQUIRE(relay.step().delivered == 2);
@@ -77,8 +77,8 @@ TEST_CASE_METHOD(Engine, "10,000 events wait for a destination and drain as soon
     (void)relay.step();
     clock->advance(1s);
   }
-  // The first batch, then a probe each 30 s.
-  CHECK(destination->calls < 3600 / 30 + 10);
+  // The first batch, some 20 probes while the pause grows, and then one each 30 s.
+  CHECK(destination->calls < 3600 / 30 + 25);
   CHECK(destination->seen.size() == 100 + destination->calls - 1);
 
   clock->advance(30s);

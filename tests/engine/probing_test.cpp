@@ -1,4 +1,4 @@
-// Retries and probes under the values of the presets. tests/simulation/outage judges their times.
+// Retries and probes under the default policy. tests/simulation/outage judges their times.
 
 #include "engine/subscription_fixture.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -46,7 +46,19 @@ class Probed : public Subscribing {
     append(event);
   }
 
-  RetryPolicy policy{RetryPolicy::parse("exponential:500ms,1.5,6h;attempts=40")};
+  /// Keeps other events arriving, so that each failure of a bad one counts.
+  void run_among_good_events(int rounds, Duration each) {
+    for (; rounds > 0; --rounds) {
+      append(make_event("good" + std::to_string(++good_events)));
+      run_for(each);
+    }
+  }
+  [[nodiscard]] std::ptrdiff_t tries_of(const std::string& number) const {
+    return std::count(destination->seen.begin(), destination->seen.end(), number);
+  }
+
+  int good_events{0};
+  RetryPolicy policy;
   Outcome failure{Outcome::retry("HTTP 500")};
   bool is_broken{false};
   int steps{0};
@@ -55,21 +67,99 @@ class Probed : public Subscribing {
   OutageWatch watch;
 };
 
-TEST_CASE_METHOD(Probed, "an event is tried as often as its own max_retry_count says") {
-  const std::int32_t limit = GENERATE(1, 3, 8);
+TEST_CASE_METHOD(Probed, "an event is tried as often as its own max_retry_count says, over hours") {
+  const std::int32_t limit = GENERATE(1, 3, 5, 8);
   append_limited("bad", limit);
-  run_for(1h);
-  CHECK(std::ssize(destination->seen) == limit);
+  run_for(6h);
+  CHECK(is_dead(get("bad")) == (limit == 1));
+  run_for(3h);
+  CHECK(tries_of("bad") == limit);
   CHECK(std::pair(get("bad").retry_count, get("bad").max_retry_count) == std::pair(limit, limit));
 }
 
-TEST_CASE_METHOD(Probed, "an explicit retry policy of 10m retries at that interval, and gives up after five attempts") {
+TEST_CASE_METHOD(Probed, "a policy's attempts replace 40, upward or downward, and no other limit") {
+  const std::int32_t attempts = GENERATE(1, 3, 60);
+  policy = RetryPolicy::parse("1s;attempts=" + std::to_string(attempts));
+  const std::int32_t limit = GENERATE(5, kDefaultAttempts, 50);
+  CAPTURE(attempts, limit);
+  append_limited("bad", limit);
+  run_among_good_events(200, 500ms);
+  const std::int32_t expected = limit == kDefaultAttempts ? attempts : limit;
+  CHECK(tries_of("bad") == expected);
+  CHECK(std::pair(get("bad").retry_count, get("bad").max_retry_count) == std::pair(expected, expected));
+}
+
+TEST_CASE_METHOD(Probed, "a limit that was the default when its row was written counts as not set") {
+  struct OlderStore final : ForwardingRepository {
+    using ForwardingRepository::ForwardingRepository;
+    [[nodiscard]] StoreTraits store_traits() const override {
+      return {.former_default_attempts = {.limits = {5}, .last_id = 2}};
+    }
+  } older(make_memory_repository(database));
+  append_limited("bad and old", 5);
+  append_limited("bad with a limit", 4);
+  append_limited("bad and new", 5);
+  restart(older);
+  run_for(0s);
+  routed.reset();  // It must not outlive its store.
+  CHECK(get("bad and old").max_retry_count == kDefaultAttempts);
+  CHECK(get("bad and old").next_retry_time == clock->now() + 500ms);
+  CHECK(get("bad with a limit").max_retry_count == 4);
+  CHECK(get("bad and new").max_retry_count == 5);
+}
+
+TEST_CASE_METHOD(Probed, "a policy without attempts retries at its intervals, and gives up after 40") {
   policy = RetryPolicy::parse("10m");
   append({"bad"});
-  run_for(39min);
-  CHECK(destination->seen.size() == 4);
-  run_for(1min);
+  run_among_good_events(77, 5min);
+  CHECK(tries_of("bad") == 39);
+  run_among_good_events(1, 5min);
   CHECK(is_dead(get("bad")));
+}
+
+TEST_CASE_METHOD(Probed, "under a policy without attempts, a day of failures costs an event only its first attempt") {
+  policy = RetryPolicy::parse("1m");
+  is_broken = true;
+  append_many(3);
+  run_for(24h);
+  is_broken = false;
+  run_for(90s);
+  CHECK(destination->delivered.size() == 3);
+  for (const Event& event : store->query({}, {})) CHECK(event.retry_count == 1);
+}
+
+TEST_CASE_METHOD(Probed, "a policy's long delays do not hold back events once their destination is available again") {
+  policy = RetryPolicy::parse("1h");
+  failure = Outcome::unavailable("HTTP 502 or 429");
+  failure.in_doubt = true;
+  failure.never_counts = GENERATE(false, true);
+  is_broken = true;
+  append_many(3);
+  run_for(1min);
+  is_broken = false;
+  run_for(20s);
+  CHECK(destination->delivered.size() == 3);
+  for (const Event& event : store->query({}, {})) CHECK(event.retry_count == 0);
+}
+
+TEST_CASE_METHOD(Probed, "a postponement of any length holds its aggregate, and costs no attempt") {
+  const Duration length = GENERATE(as<Duration>{}, 5min, 6min, 72h);
+  const std::int32_t limit = GENERATE(0, 1, kDefaultAttempts);
+  failure = {.kind = Outcome::Kind::not_attempted, .reason = "later", .retry_after = length, .claim_again = true};
+  is_broken = true;
+  append_limited("head", limit);
+  append(make_event("behind", "orders", "head"));
+  run_for(2 * length - 1s);
+  CHECK(tries_of("head") == 2);
+  // Beside very many scheduled events, a claim looks only minutes ahead for pending ones that hold their aggregates.
+  CHECK(get("head").publish_status == (length > 5min ? Status::failed : Status::pending));
+  CHECK(gate->state().last_error.empty());
+  is_broken = false;
+  run_for(0s);
+  CHECK(destination->delivered.empty());
+  run_for(1s);
+  CHECK(destination->delivered == Names{"head", "behind"});
+  CHECK(get("head").retry_count == 0);
 }
 
 TEST_CASE_METHOD(Probed, "a relay does not wake for each retry that falls due while a failing receiver is paused") {
@@ -89,15 +179,12 @@ TEST_CASE_METHOD(Probed, "a relay does not wake for each retry that falls due wh
 
 TEST_CASE_METHOD(Probed, "a poison event among good ones is tried 40 times over more than three days") {
   append({"bad"});
-  for (int at = 0; at < 40; ++at) {
-    append(make_event(std::to_string(at)));
-    run_for(250ms);
-  }
+  run_among_good_events(40, 250ms);
   run_for(72h);
   CHECK_FALSE(is_dead(get("bad")));
   run_for(24h);
   CHECK(get("bad").retry_count == get("bad").max_retry_count);
-  CHECK(std::count(destination->seen.begin(), destination->seen.end(), "bad") == 40);
+  CHECK(tries_of("bad") == 40);
 }
 
 TEST_CASE_METHOD(Probed, "setting the clock forward does not use up the attempts of the only pending event") {

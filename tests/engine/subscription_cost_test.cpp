@@ -22,7 +22,7 @@ TEST_CASE_METHOD(Subscribing,
 }
 
 TEST_CASE_METHOD(Subscribing, "a retry in an unordered subscription does not query for its aggregate's later events") {
-  subscribe({.name = "a"});
+  subscribe({.name = "a", .order = Ordering::none});
   append({"e"});
   answer_with(Outcome::retry("no"));
   drain();

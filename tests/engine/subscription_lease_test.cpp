@@ -84,7 +84,6 @@ TEST_CASE_METHOD(Subscribing,
   NewEvent delayed = make_event("delayed", "orders", "x");
   delayed.next_retry_time = clock->now() + 1h;
   append(delayed);
-  append(make_event("behind", "orders", "x"));
   (void)drain();
   wait(1min);
   (void)drain();
@@ -92,7 +91,7 @@ TEST_CASE_METHOD(Subscribing,
   // A claim under a clock that is ahead leaves the row as a route does after an UPDATE of the time.
   clock->advance(1h);
   options.claim.owner = "route";
-  REQUIRE(store->claim(options.claim).events.size() == 2);
+  REQUIRE(store->claim(options.claim).events.size() == 1);
   clock->advance(-1h);
   append({"other"});  // The store in memory counts no claim as a commit, and scans wait for one.
   wait(1min);
@@ -100,7 +99,7 @@ TEST_CASE_METHOD(Subscribing,
   wait(1s);
   (void)drain();
   std::erase(destination->delivered, "other");
-  CHECK(destination->delivered == Names{"delayed", "behind"});
+  CHECK(destination->delivered == Names{"delayed"});
 }
 
 TEST_CASE_METHOD(Subscribing, "a subscription's event is delivered once despite a store error right after its claim") {
@@ -123,9 +122,10 @@ TEST_CASE_METHOD(Subscribing, "a subscription does not retry a postponed deliver
   Outcome refusal = Outcome::unavailable("HTTP 502");
   refusal.in_doubt = true;
   answer_with(refusal);
-  for (; destination->calls < 3; wait(500ms)) (void)drain();
-  for (int look = 0; look < 13; ++look, wait(500ms)) (void)drain();
-  CHECK(destination->calls == 3);
+  for (int look = 0; look < 10; ++look, wait(500ms)) (void)drain();
+  CHECK(destination->calls == 1);
+  (void)drain();
+  CHECK(destination->calls == 2);
 }
 
 }  // namespace

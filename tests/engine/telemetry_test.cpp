@@ -41,8 +41,9 @@ class Counted : public Engine {
   static std::string route_of(int number) { return number % 2 == 0 ? "orders" : "mail"; }
   static Outcome outcome_of(const Event& event) {
     const int number = std::stoi(event.event_no);
+    if (number >= kEvents) return Outcome::delivered();
     if (number % 5 == 0) return Outcome::rejected("400");
-    return number % 7 == 0 || event.retry_count == 0 ? Outcome::retry("500") : Outcome::delivered();
+    return number % 7 == 0 || !event.fail_reason ? Outcome::retry("500") : Outcome::delivered();
   }
 
   void append_all() {
@@ -119,6 +120,9 @@ TEST_CASE_METHOD(Counted, "an event counts as dead once, for its own route and t
   append_all();
   Relay relay = make_counted("one");
   for (int round = 0; round < 60; ++round) {
+    // Without deliveries in between, the destinations would be failing, and no event would lose an attempt.
+    for (const int number : {kEvents + 2 * round, kEvents + 2 * round + 1})
+      append(make_event(std::to_string(number), route_of(number)));
     step(relay);
     clock->advance(5min);
   }

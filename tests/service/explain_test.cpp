@@ -84,7 +84,7 @@ TEST_CASE_METHOD(Explaining, "events behind a retrying or dead event are explain
   CHECK(reasons("C2").at(0).event_no == "C1");
   CHECK(kinds("C1") == "queued");
   CHECK_THAT(health().problems.at(0).detail, Contains("7 events for order.*=billing are blocked; the first waits "
-                                                      "behind retried of its aggregate, which has failed 1 of 5"));
+                                                      "behind retried of its aggregate, which has failed 1 of 40"));
 
   route.dead_head = DeadHead::skip;
   record_route();
@@ -97,12 +97,21 @@ TEST_CASE_METHOD(Explaining, "events behind a retrying or dead event are explain
   CHECK(kinds_of(health().problems) == "dead");
 }
 
-TEST_CASE_METHOD(Explaining, "a scheduled event blocks its aggregate, but not the events before it") {
-  append(make_event("before", "A"));
-  append(due_at(make_event("reminder", "A"), kNow + 1h));
+TEST_CASE_METHOD(Explaining, "a scheduled event is in the way of its aggregate only once it is due") {
+  append(due_at(make_event("reminder", "A"), kNow + 10s));
   append_behind("A", 1);
-  CHECK(kinds("before") == "queued");
-  CHECK_THAT(cure_for(reasons("A1").at(0)), Contains("`waybill send reminder`"));
+  CHECK(kinds("A1") == "queued");
+  CHECK(health().problems.empty());
+  clock->advance(10s);
+  CHECK(kinds("A1") == "behind");
+  CHECK(reasons("A1").at(0).event_no == "reminder");
+}
+
+TEST_CASE_METHOD(Explaining, "a postponed event blocks its aggregate") {
+  attempt(make_event("postponed", "A"), Command::release);
+  REQUIRE(plain->set_due_time({}, kNow + 1min, 1) == 1);
+  append_behind("A", 1);
+  CHECK_THAT(cure_for(reasons("A1").at(0)), Contains("`waybill send postponed`"));
   CHECK(health().problems.at(0).events == 1);
 }
 

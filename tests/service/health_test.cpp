@@ -177,7 +177,7 @@ TEST_CASE_METHOD(Checking,
   CHECK(verdict.delivery == HealthLevel::critical);
   CHECK(verdict.summary().starts_with("oldest 30m"));
   CHECK(verdict.is_ready());
-  CHECK(judge_health(*store, {}, {}, {.age = {}}).delivery == HealthLevel::ok);
+  CHECK(judge_health(*store, {}, {}, {.age = {}}).summary() == "no relay is seen for the backlog of 30 events");
 }
 
 TEST_CASE_METHOD(Checking, "a route that is down affects the health verdict only with warns_of_own_routes") {

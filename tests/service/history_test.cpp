@@ -65,7 +65,7 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
   CHECK(route.destination.next_try == kNow + 7s);
 }
 
-TEST_CASE_METHOD(WatchedStore, "with a preset, a down route's next try is estimated from the preset's pauses") {
+TEST_CASE_METHOD(WatchedStore, "a down route's next try is estimated from pauses in proportion to the outage") {
   const Timestamp down = plain->now() - 16s;
   RouteState route{{}, "*=test:", {down, down + 1s, "refused", down}, 30s};
   route.has_proportional_pauses = true;

@@ -254,7 +254,7 @@ TEST_CASE_METHOD(HeldUp, "a blocked event names the earlier event of its own agg
   append(make_event("due", "A"));
   CHECK(reasons("due").at(0).detail == "it waits behind held of its aggregate");
   NewEvent later = make_event("later", "A");
-  later.next_retry_time = kNow + 1h;
+  later.next_retry_time = kNow + 2s;  // That is too soon to count as scheduled.
   append(later);
   append(make_event("last", "A"));
   NewEvent other = make_event("of another type", "A");
@@ -265,7 +265,7 @@ TEST_CASE_METHOD(HeldUp, "a blocked event names the earlier event of its own agg
   CHECK(reasons("last").at(0).event_no == "later");
   CHECK(problems(Problem::Kind::blocked).at(0).detail ==
         "1 event for order.*=billing is blocked: it waits behind later of its aggregate, which is not due before " +
-            format_time(kNow + 1h));
+            format_time(kNow + 2s));
 }
 
 TEST_CASE_METHOD(HeldUp, "the count of blocked events says 'at least' when only part of the backlog was sampled") {

@@ -40,14 +40,9 @@ class Idling : public ServiceFixture {
   PlayedServer server{*plain};
 };
 
-TEST_CASE_METHOD(Idling, "the production preset lets an idle relay poll a database server only once a second") {
-  set_rules({{"preset", "production"}});
-  CHECK(longest_look() == 1s);
-}
+TEST_CASE_METHOD(Idling, "an idle relay polls a database server only once a second") { CHECK(longest_look() == 1s); }
 
 TEST_CASE_METHOD(Idling, "idle polling keeps its pace with idle-poll off, explicit intervals, or an embedded store") {
-  set_rules({{"preset", "production"}});
-  SECTION("no preset") { set_rules({{"preset", ""}}); }
   SECTION("the rule is off") { set_rules({{"idle-poll", "off"}}); }
   SECTION("another poll") { options.poll = 200ms; }
   SECTION("the usual poll, by name") { options.named = {"poll"}; }
@@ -58,7 +53,6 @@ TEST_CASE_METHOD(Idling, "idle polling keeps its pace with idle-poll off, explic
 
 // With so many workers, one that has slowed down claims by itself only after minutes.
 TEST_CASE_METHOD(Idling, "workers that poll slowly still react to a resume and to a new event") {
-  set_rules({{"idle-poll", "1s"}});
   options.workers = 64;
   served().routes = {{RoutePattern::parse("bill.*"), "test:"}, {RoutePattern::parse("order.*"), "test:"}};
   record_routes({"bill.*", "order.*"});

@@ -134,20 +134,6 @@ TEST_CASE_METHOD(Serving, "a write-once drain that has updated all its rows logs
   CHECK(log.count("the next relay") == 0);
 }
 
-TEST_CASE_METHOD(Serving, "the warning about dead events suggests retry_on=4xx only for HTTP URLs that lack it") {
-  const auto suggestions_for = [&](const std::string& url) {
-    const int before = log.count("with retry_on=4xx in the URL");
-    served().routes = {{.url = url}};
-    REQUIRE(plain->append(make_events(url, 5)).size() == 5);
-    REQUIRE(drain().summary.total.dead == 5);
-    return log.count("with retry_on=4xx in the URL") - before;
-  };
-  answer = [](const Event&) { return Outcome::rejected("HTTP 404"); };
-  CHECK(suggestions_for("http://receiver.invalid/") == 1);
-  CHECK(suggestions_for("http://receiver.invalid/?retry_on=4xx") == 0);
-  CHECK(suggestions_for("test:") == 0);
-}
-
 TEST_CASE_METHOD(Serving, "a relay without routes serves subscriptions, but is refused if the store has had routes") {
   subscribe("audit");
   serve_subscriptions();

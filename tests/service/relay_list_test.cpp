@@ -104,6 +104,7 @@ TEST_CASE_METHOD(WatchedStore,
 TEST_CASE_METHOD(ServiceFixture, "a relay warns once of each running relay that it conflicts with") {
   const TempDir folder;
   traits.file = folder.path();  // A relay on a file reads the list again at its first look.
+  options.ordering = Ordering::none;
   const std::string keeps_order = R"(,"order":"aggregate")";
   list_relay("lost", "*", keeps_order);
   clock->advance(50s);

@@ -119,6 +119,87 @@ TEST_CASE_METHOD(Ruled, "a stored preset keeps the values that it was stored wit
   CHECK(change({{"preset", ""}}).all().size() == 1);
 }
 
+TEST_CASE_METHOD(Ruled, "a retired rule can be set only to the value that has survived, which stores nothing") {
+  const auto [name, surviving, other] = GENERATE(table<std::string, std::string, std::string>({
+      {"on-failing", "wait", "count"},
+      {"probes", "proportional", "doubling"},
+      {"check", "strict", "usual"},
+      {"retry_on", "4xx", "none"},
+      {"pipeline", "yes", "no"},
+      {"sources", "yes", "no"},
+      {"indexes", "lean", "full"},
+  }));
+  CAPTURE(name);
+  CHECK(change({{name, surviving}}).all().empty());
+  CHECK(contains(refusal({{name, other}}), "is retired, and waybill behaves as with " + name + "=" + surviving));
+  CHECK(change({{"preset", "production"}}).all().count(name) == 0);
+}
+
+TEST_CASE_METHOD(Ruled, "a stored retired rule has no effect, and draws a warning if its value has not survived") {
+  plain->set_note("rules", R"({"on-failing":{"value":"count"},"retry_on":{"value":"4xx","origin":"preset"}})");
+  const std::vector<Finding> findings = rule_findings(*plain);
+  REQUIRE(findings.size() == 2);
+  CHECK(contains(findings[1].detail, "the store has on-failing=count, but the rule on-failing is retired"));
+  (void)drain();
+  CHECK(log.count("is retired") == 1);
+  CHECK(log.count("`waybill rules on-failing=`") == 1);
+  CHECK(change({{"On_Failing", GENERATE("", "wait")}}).all().size() == 1);
+}
+
+TEST_CASE_METHOD(Ruled, "without a rule, an event waits behind a retry of its aggregate") {
+  append_failing_head();
+  (void)drain();
+  CHECK(delivered.count() == 0);
+  CHECK(plain->find("E1").value().next_retry_time < kNow + 1s);
+}
+
+TEST_CASE_METHOD(Ruled, "without a rule, a dead event blocks only where order is asked for, and in memory") {
+  bool blocks = true;
+  SECTION("nobody asks") { blocks = false; }
+  SECTION("a rule asks") { change({{"order", "aggregate"}}); }
+  SECTION("the service asks") { options.ordering = Ordering::aggregate; }
+  SECTION("the service asks to block") { options.dead_head = DeadHead::block; }
+  SECTION("in memory") { traits.is_in_memory = true; }
+  SECTION("the service asks for order, and a rule to skip") {
+    options.ordering = Ordering::aggregate;
+    change({{"dead-head", "skip"}});
+    blocks = false;
+  }
+  attempt(make_event("dead", "7"), Command::reject);
+  append(make_event("behind", "7"));
+  (void)drain();
+  CHECK(delivered.count() == int{!blocks});
+}
+
+TEST_CASE_METHOD(Ruled, "without a rule, a dead delivery blocks only in a subscription that asks for order") {
+  const bool asks = GENERATE(false, true);
+  const bool skips = GENERATE(false, true);
+  if (skips) options.dead_head = DeadHead::skip;
+  REQUIRE(Subscriptions(*plain).add(
+      {.name = "audit", .to = "test:", .order = asks ? std::optional(Ordering::aggregate) : std::nullopt}));
+  serve_subscriptions();
+  for (const char* number : {"dead", "behind"}) append(make_event(number, "7"));
+  answer = [](const Event& event) { return event.event_no == "dead" ? Outcome::rejected("no") : Outcome::delivered(); };
+  (void)drain();
+  CHECK(delivered.count("behind") == (skips || !asks ? 2 : 1));  // The route gets it in any case.
+}
+
+TEST_CASE_METHOD(Ruled, "without a rule, no event is purged") {
+  options.maintenance.every.reset();
+  append_numbered({"sent"});
+  (void)drain();
+  clock->advance(std::chrono::days{400});
+  (void)drain();
+  CHECK(status_of("sent") == Status::succeeded);
+}
+
+TEST_CASE_METHOD(Ruled, "without a rule, batches grow from 100 to 1000, or on a device from 25 to 100") {
+  traits.spares_flash = GENERATE(false, true);
+  using Sizes = std::vector<std::size_t>;
+  const Sizes sizes = batches_of_a_drain(traits.spares_flash ? 225 : 2100, [](std::size_t) { return Duration{1ms}; });
+  CHECK(sizes == (traits.spares_flash ? Sizes{25, 100, 100} : Sizes{100, 1000, 1000}));
+}
+
 TEST_CASE("a preset turns write-once on, except for a store in memory") {
   const bool is_in_memory = GENERATE(false, true);
   StoreRules rules;
@@ -149,7 +230,7 @@ TEST_CASE_METHOD(Ruled, "no preset deletes an undelivered event, or a row of the
 TEST_CASE_METHOD(Ruled, "the store's order rule overrides a service's, with a warning if the service names another") {
   const bool names_none = GENERATE(false, true);
   change({{"order", "aggregate"}});
-  if (names_none) options.named = {"order"};
+  if (names_none) options.ordering = Ordering::none;
   append_failing_head();
   (void)drain();
   CHECK(delivered.count() == 0);
@@ -161,6 +242,7 @@ TEST_CASE_METHOD(Ruled, "a standalone RelayRunner obeys the store's rule order=a
   append_failing_head();
   RunnerOptions runner;
   runner.relay.claim.owner = "bare";
+  runner.relay.claim.ordering = Ordering::none;
   runner.drain = true;
   const auto open_routes = [&](std::size_t) {
     std::vector<Route> routes(1);
@@ -213,12 +295,12 @@ TEST_CASE_METHOD(Ruled, "a running service follows a change of the rules, and fi
   RelayService service(options, connectors);
   service.start();
   REQUIRE(hold.is_reached());
-  change({{"order", "aggregate"}});
+  change({{"order", "none"}});
   REQUIRE(eventually([&] { return log.count("rules have changed") == 1; }));
   hold.release();
   REQUIRE(eventually([&] {
     const std::vector<ListedRelay> relays = listed_relays(*plain);
-    return relays.size() == 1 && relays[0].ordering == Ordering::aggregate;
+    return relays.size() == 1 && relays[0].ordering == Ordering::none;
   }));
   append_numbered({"E2"});
   CHECK(has_delivered(2));
@@ -228,13 +310,13 @@ TEST_CASE_METHOD(Ruled, "a running service follows a change of the rules, and fi
 
 TEST_CASE_METHOD(Ruled, "relays get a warning when their order settings differ on a store without rules") {
   const bool is_same = GENERATE(false, true);
-  list_relay("other", "*", is_same ? R"(,"order":"none")" : R"(,"order":"aggregate")");
+  list_relay("other", "*", is_same ? R"(,"order":"aggregate")" : R"(,"order":"none")");
   RelayService service(options, connectors);
   start_and_settle(service);
   const std::vector<Problem> problems = read_health(*plain, count_store(*plain)).problems;
   CHECK(problems.size() == std::size_t{!is_same});
   for (const Problem& one : problems) CHECK(contains(cure_for(one), "waybill rules order=aggregate"));
-  CHECK(log.count("out of order: only other has --order aggregate") == int{!is_same});
+  CHECK(log.count("may deliver events out of order") == int{!is_same});
 }
 
 TEST_CASE_METHOD(Ruled, "the batch size adapts to about a second's work, within the range of the store's rule") {
@@ -252,9 +334,8 @@ TEST_CASE_METHOD(Ruled, "a batch size set on the service overrides the store's b
   CHECK(batches_of_a_drain(250, [](std::size_t) { return Duration{1ms}; }) == std::vector<std::size_t>{100, 100, 50});
 }
 
-TEST_CASE_METHOD(Ruled, "a preset gives a route to Kafka a second worker, unless the service names a number") {
+TEST_CASE_METHOD(Ruled, "a route to Kafka gets a second worker, unless the service names a number") {
   const bool names_workers = GENERATE(false, true);
-  change({{"preset", "production"}});
   if (names_workers) options.named = {"workers"};
   served().routes = {{RoutePattern::parse("order.*"), "kafka://broker/orders"}, {.url = "handler:"}};
   RelayService service(options, connectors);
@@ -264,9 +345,7 @@ TEST_CASE_METHOD(Ruled, "a preset gives a route to Kafka a second worker, unless
   CHECK(routes.at(1).workers == 1);
 }
 
-TEST_CASE_METHOD(Ruled,
-                 "with a preset, a week of HTTP 404 makes no event dead, and all are delivered soon afterwards") {
-  change({{"preset", GENERATE("production", "device")}});
+TEST_CASE_METHOD(Ruled, "a week of HTTP 404 makes no event dead, and all are delivered soon afterwards") {
   for (NewEvent& event : make_events("E", 20)) {
     event.max_retry_count = 2;
     append(event);
@@ -282,10 +361,12 @@ TEST_CASE_METHOD(Ruled,
   CHECK(delivered.count() == 20);
 }
 
-TEST_CASE_METHOD(Ruled, "with a preset, an event whose table allows five attempts is dead only after three days") {
+TEST_CASE_METHOD(Ruled, "an event whose table allows five attempts is dead only after three days") {
   traits.has_own_attempt_limit = true;
-  (void)change_rules(*store, {{"preset", "production"}});
-  append_numbered({"E1"});
+  (void)change_rules(*store, {{"preset", GENERATE("", "production")}});
+  NewEvent event = make_event("E1");
+  event.max_retry_count = 5;
+  append(event);
   answer = [](const Event&) { return Outcome::retry("HTTP 500"); };
   drain_for(72h, 6h);
   CHECK_FALSE(is_dead(plain->find("E1").value()));
@@ -294,7 +375,7 @@ TEST_CASE_METHOD(Ruled, "with a preset, an event whose table allows five attempt
 }
 
 TEST_CASE_METHOD(Ruled, "an event that waits for a failing destination is not overtaken in its aggregate") {
-  change({{"order", "aggregate"}, {"dead-head", "skip"}, {"on-failing", "wait"}, {"batch", "3"}});
+  change({{"dead-head", "skip"}, {"batch", "3"}});
   append_numbered({"A", "B", "C"});
   NewEvent head = make_event("E1", "7");
   head.max_retry_count = 1;
@@ -309,7 +390,6 @@ TEST_CASE_METHOD(Ruled, "an event that waits for a failing destination is not ov
 
 TEST_CASE_METHOD(Ruled, "a route stops being reported as failing once all its failed events are cancelled") {
   traits = plain->store_traits();
-  change({{"preset", "production"}});
   append_numbered({"A", "B", "C"});
   answer = [](const Event&) { return Outcome::retry("no"); };
   const auto is_failing_after_a_run = [&] {
@@ -326,7 +406,6 @@ TEST_CASE_METHOD(Ruled, "a route stops being reported as failing once all its fa
 TEST_CASE_METHOD(Ruled, "a relay records that a down route's pauses double if the route has its own breaker") {
   const bool has_breaker = GENERATE(false, true);
   traits = plain->store_traits();
-  change({{"preset", "production"}});
   if (has_breaker) served().routes.at(0).policy.breaker = "1s,30s";
   append_numbered({"A"});
   answer = [](const Event&) { return Outcome::unavailable("refused"); };

@@ -34,7 +34,7 @@ TEST_CASE("a handler relay can be drained repeatedly, and keeps an aggregate in 
   const auto clock = std::make_shared<ManualClock>();
   const Store store = init_store("memory:", {.clock = clock, .log = {}});
   std::string seen;
-  HandlerRelay relay(store, {.ordering = Ordering::aggregate, .retry = RetryPolicy::parse("1s")});
+  HandlerRelay relay(store, {.retry = RetryPolicy::parse("1s")});
   relay.on("PAID", [&seen, calls = 0](const Event& event) mutable {
     if (++calls == 1) throw std::runtime_error("not yet");
     seen += event.event_no;
@@ -54,11 +54,9 @@ TEST_CASE("a handler relay leaves events outside its pattern pending") {
   const InVirtualTime time;
   const Store store = init_store("memory:");
   append_order_event(store, "handled", "1");
-  append_order_event(store, "unknown", "2", "PACKED");
   append_order_event(store, "foreign", "3", "SHIPPED");
-  const RunSummary summary = HandlerRelay(store, {.pattern = "PA*"}).on("PAID", [](const Event&) {}).drain();
+  const RunSummary summary = HandlerRelay(store, {.pattern = "PA*"}).on("*", [](const Event&) {}).drain();
   CHECK(summary.total.delivered == 1);
-  CHECK(summary.total.dead == 1);
   CHECK(store.connect()->stats({}).of(Status::pending) == 1);
 }
 
@@ -117,9 +115,9 @@ TEST_CASE("a relay's threads take none of the program's signals, and leave its o
   CHECK_FALSE(is_blocked(SIGTERM));
 }
 
-TEST_CASE("with preset=production, an event without a handler stays pending until a handler is added") {
+TEST_CASE("an event without a handler stays pending until a handler is added") {
   const InVirtualTime time;
-  const Store store = init_store("memory:?preset=production");
+  const Store store = init_store("memory:");
   append_order_event(store, "new", "1", "WRAPPED");
   append_order_event(store, "behind", "1");
   append_order_event(store, "other", "2");
@@ -131,9 +129,16 @@ TEST_CASE("with preset=production, an event without a handler stays pending unti
   CHECK(seen == "other new behind ");
 }
 
+TEST_CASE("on a device, an event without a handler is dead") {
+  const InVirtualTime time;
+  const Store store = init_store("memory:?preset=device");
+  append_order_event(store, "unknown", "1", "PACKED");
+  CHECK(HandlerRelay(store, {.log = {}}).on("PAID", [](const Event&) {}).drain().total.dead == 1);
+}
+
 TEST_CASE("a hanging handler is logged once, shows in the health check, and blocks only its worker") {
   const InVirtualTime time;
-  const Store store = init_store(GENERATE("memory:?preset=production", "memory:?preset=device"));
+  const Store store = init_store(GENERATE("memory:", "memory:?preset=device"));
   append_order_event(store, "stuck", "1");
   std::promise<void> release;
   std::atomic<int> warnings{0};

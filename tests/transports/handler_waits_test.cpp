@@ -38,18 +38,19 @@ std::optional<Duration> wait_after(const Error& error) {
 }  // namespace
 
 TEST_CASE("RetryLater in a batch costs no attempt, and holds back only its aggregate") {
-  TestRelay relay({.ordering = Ordering::aggregate});
+  TestRelay relay;
+  const Duration wait = GENERATE(as<Duration>{}, 90s, 24h);
   std::vector<Duration> calls;
   relay.destination().pass_to(calling([&](const Event& event) {
     if (event.event_no == "x") throw RejectEvent("this makes the batch go round again");
     if (event.event_no != "a1") return;
     calls.push_back(relay.clock().now() - testing::kRelayStartTime);
-    if (calls.size() < 3) throw RetryLater(90s);
+    if (calls.size() < 3) throw RetryLater(wait);
   }));
   for (const char* number : {"a1", "a2", "x", "b"}) relay.append(frail(number));
   CHECK(relay.run() == 1);
-  relay.run_for(1h);
-  CHECK(calls == std::vector<Duration>{0s, 90s, 180s});
+  relay.run_for(72h);
+  CHECK(calls == std::vector<Duration>{0s, wait, 2 * wait});
   CHECK(relay.destination().delivered() == Numbers{"b", "a1", "a2"});
 }
 
@@ -79,7 +80,7 @@ TEST_CASE("a drain gets past more postponed events than fit in a batch") {
   events.reserve(60);
   for (int at = 0; at < 60; ++at) events.push_back(frail(std::to_string(at), at < 50 ? "MAIL" : "PAID"));
   (void)store.connect()->append(events);
-  HandlerRelay relay(store, {.batch = 10});
+  HandlerRelay relay(store, {.ordering = Ordering::none, .batch = 10});
   relay.on("MAIL", [](const Event&) { throw RetryLater(1h); }).on("PAID", [](const Event&) {});
   CHECK(relay.drain().total.delivered == 10);
 }

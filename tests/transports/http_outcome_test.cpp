@@ -32,7 +32,7 @@ TEST_CASE("http: a batch that fails is split until exactly the bad events have f
           return http_reply(200);
         });
         const auto outcomes =
-            open_http(server.url("/?mode=batch&batch_events=16"))->deliver(sample_events(count), kBudget);
+            open_http(server.url("/?mode=batch&batch_events=16&reject_on=422"))->deliver(sample_events(count), kBudget);
         for (std::size_t at = 0; at < count; ++at)
           RC_ASSERT(outcomes[at].kind == (bad.count(at) != 0 ? kind : Kind::delivered));
       },
@@ -46,7 +46,7 @@ TEST_CASE("http: behind a bad event of a batch its aggregate waits, and is not s
   const std::vector<Event> events{sample_event("E0", "A"), sample_event("E1", "A"), sample_event("E2", "A"),
                                   sample_event("E3", "B")};
   const auto outcomes = open_http(server.url("/?mode=batch"))->deliver(events, kBudget);
-  CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::rejected, Kind::not_attempted, Kind::delivered});
+  CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::retry, Kind::not_attempted, Kind::delivered});
 }
 
 struct StatusCase {
@@ -57,9 +57,9 @@ struct StatusCase {
 TEST_CASE("http: what a status says of an event that goes alone") {
   const std::vector<StatusCase> cases{
       {200, Kind::delivered},   {202, Kind::delivered},   {204, Kind::delivered},   {301, Kind::unavailable},
-      {308, Kind::unavailable}, {400, Kind::rejected},    {401, Kind::unavailable}, {403, Kind::unavailable},
-      {404, Kind::rejected},    {407, Kind::unavailable}, {408, Kind::retry},       {409, Kind::rejected},
-      {410, Kind::unavailable}, {413, Kind::rejected},    {425, Kind::retry},       {429, Kind::unavailable},
+      {308, Kind::unavailable}, {400, Kind::retry},       {401, Kind::unavailable}, {403, Kind::unavailable},
+      {404, Kind::retry},       {407, Kind::unavailable}, {408, Kind::retry},       {409, Kind::retry},
+      {410, Kind::unavailable}, {413, Kind::retry},       {425, Kind::retry},       {429, Kind::unavailable},
       {500, Kind::retry},       {501, Kind::retry},       {502, Kind::unavailable}, {503, Kind::unavailable},
       {504, Kind::unavailable}, {505, Kind::retry},       {599, Kind::retry}};
   for (const auto& [status, kind] : cases) {
@@ -71,7 +71,7 @@ TEST_CASE("http: what a status says of an event that goes alone") {
   CHECK(meet(http_reply(200)).reason == "HTTP 200");
   CHECK(meet(http_reply(303, "ok", "Location: /done\r\n"), "deliver_on=303").reason == "HTTP 303: ok");
   CHECK(meet(http_reply(409), "deliver_on=409,412").kind == Kind::delivered);
-  CHECK(meet(http_reply(404), "retry_on=404").kind == Kind::retry);
+  CHECK(meet(http_reply(403), "retry_on=403").kind == Kind::retry);
   CHECK(meet(http_reply(503), "reject_on=503").kind == Kind::rejected);
   CHECK(meet(http_reply(404), "wait_on=404").kind == Kind::unavailable);
 }
@@ -210,7 +210,7 @@ TEST_CASE("http: what an address of its own answers is said of it alone, and cos
 
 TEST_CASE("http: a 429 costs no attempt, however often an event meets it alone") {
   HttpServer server([](const HttpRequest&) { return http_reply(429); });
-  const auto transport = open_http(server.url("/{topic}?retry_on=4xx"));
+  const auto transport = open_http(server.url("/{topic}"));
   for (int time = 0; time < 10; ++time) CHECK(deliver_one(*transport).kind == Kind::unavailable);
 }
 
@@ -219,13 +219,23 @@ TEST_CASE("http: a class of statuses yields to a single one, and leaves out thos
     CHECK(meet(http_reply(status), "retry_on=4xx").kind == Kind::retry);
   for (const int status : {401, 407, 410, 429})
     CHECK(meet(http_reply(status), "reject_on=4xx").kind == Kind::unavailable);
-  CHECK(meet(http_reply(413, {}, retry_after("7")), "retry_on=4xx").retry_after == Duration{7s});
+  CHECK(meet(http_reply(413, {}, retry_after("7"))).retry_after == Duration{7s});
   CHECK(meet(http_reply(422), "retry_on=4xx&reject_on=422").kind == Kind::rejected);
   CHECK(meet(http_reply(404), "deliver_on=4xx&wait_on=404").kind == Kind::unavailable);
   CHECK(meet(http_reply(410), "reject_on=4xx,410").kind == Kind::rejected);
   CHECK(meet(http_reply(500), "wait_on=4xx,5XX").kind == Kind::unavailable);
   for (const std::string word : {"1xx", "6xx", "xx", "40x", "44xx"})
     CHECK_THROWS_AS(meet(http_reply(204), "retry_on=" + word), ConfigError);
+}
+
+TEST_CASE("http: reject_on changes only the statuses that it names, and wins a tie with retry_on") {
+  CHECK(meet(http_reply(422), "reject_on=422").kind == Kind::rejected);
+  for (const int status : {400, 404, 500}) CHECK(meet(http_reply(status), "reject_on=422").kind == Kind::retry);
+  for (const int status : {403, 429}) CHECK(meet(http_reply(status), "reject_on=422").kind == Kind::unavailable);
+  CHECK(meet(http_reply(404), "reject_on=4xx").kind == Kind::rejected);
+  CHECK(meet(http_reply(404), "reject_on=4xx&retry_on=404").kind == Kind::retry);
+  for (const char* tie : {"retry_on=404&reject_on=404", "retry_on=4xx&reject_on=4xx"})
+    CHECK(meet(http_reply(404), tie).kind == Kind::rejected);
 }
 
 TEST_CASE("http: no event fails at a receiver that closes each connection after one answer") {

@@ -1,4 +1,4 @@
-// A whole relay, with the preset, and a webhook that never answers one event.
+// A whole relay, and a webhook that never answers one event.
 
 #include <thread>
 
@@ -19,7 +19,7 @@ TEST_CASE("a request that hangs holds up no other event of a route or a subscrip
   HttpServer server([](const HttpRequest& request) {
     return request.headers.at("ce-id") == "hangs" ? HttpReply{"", HttpReply::Then::hang} : http_reply(204);
   });
-  const Store store = open_store("memory:?preset=production");
+  const Store store = open_store("memory:");
   const auto connection = store.connect();
   const std::string url = server.url("/hook?timeout=10m");
   ServiceOptions options;

@@ -18,8 +18,6 @@ using namespace std::chrono_literals;
 
 class OwnStore {
  protected:
-  OwnStore() { (void)change_rules(*own.connect(), {{"preset", "production"}}); }
-
   void add(const std::vector<NewEvent>& events) { REQUIRE(store->append(events).size() == events.size()); }
   void end_all(Command command, std::optional<Timestamp> next = {}) {
     for (const Event& event : store->claim(claim_request(10'000)).events)
@@ -41,7 +39,8 @@ class OwnStore {
   std::unique_ptr<IEventRepository> store = own.connect();
 };
 
-TEST_CASE_METHOD(OwnStore, "a store of one's own keeps the preset's order and its many attempts") {
+TEST_CASE_METHOD(OwnStore, "a store of one's own keeps order and has many attempts, with or without rules") {
+  (void)change_rules(*store, {{"preset", GENERATE("", "production")}});
   std::string arrived;
   std::string warnings;
   HandlerRelay relay(own, {.log = [&](LogLevel level, std::string_view line) {
@@ -61,6 +60,15 @@ TEST_CASE_METHOD(OwnStore, "a store of one's own keeps the preset's order and it
   CHECK(warnings.empty());
 }
 
+TEST_CASE_METHOD(OwnStore, "on a store without rules, handlers pass an old dead event unless they ask for order") {
+  const auto ordering = GENERATE(as<std::optional<Ordering>>{}, std::nullopt, Ordering::aggregate);
+  add({make_event("dead", "7")});
+  end_all(Command::reject);
+  add({make_event("behind", "7")});
+  HandlerRelay relay(own, {.ordering = ordering, .log = {}});
+  CHECK(relay.on("*", [](const Event&) {}).drain().total.delivered == (ordering ? 0 : 1));
+}
+
 TEST_CASE_METHOD(OwnStore, "health and an operator's commands work on a store of one's own") {
   add({make_event("a1"), make_event("a2"), make_event("b1")});
   end_all(Command::reject);
@@ -74,6 +82,7 @@ TEST_CASE_METHOD(OwnStore, "health and an operator's commands work on a store of
 }
 
 TEST_CASE_METHOD(OwnStore, "retention purges a store of one's own, counts that, and is missed until then") {
+  (void)change_rules(*store, {{"purge-after", "7d"}});
   add(make_events("e", 1200));
   end_all(Command::succeed);
   clock->advance(10 * 24h);

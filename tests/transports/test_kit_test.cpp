@@ -19,6 +19,12 @@ NewEvent paid(const std::string& number, const std::string& order = "7") {
   return waybill::new_event(number, {"ORDER", order}, "ORDER_PAID", "{}");
 }
 
+/// Each failure of such an event counts, also if nothing else is delivered meanwhile.
+NewEvent with_five_attempts(NewEvent event) {
+  event.max_retry_count = 5;
+  return event;
+}
+
 /// Returns how long after the start each attempt was made.
 Times times_of(TestRelay& relay) {
   Times times;
@@ -32,7 +38,7 @@ Times times_of(TestRelay& relay) {
 TEST_CASE("the test kit retries at the policy's exact times, and not before its fake clock reaches them") {
   TestRelay relay({.retry = RetryPolicy::parse("1m,1h")});
   relay.destination().fail_next(2);
-  CHECK(relay.append(paid("a")).status == AppendStatus::inserted);
+  CHECK(relay.append(with_five_attempts(paid("a"))).status == AppendStatus::inserted);
   CHECK(relay.run() == 0);
   CHECK(relay.clock().now() == testing::kRelayStartTime);
   CHECK(relay.event("a").publish_status == Status::failed);
@@ -42,6 +48,21 @@ TEST_CASE("the test kit retries at the policy's exact times, and not before its 
   CHECK(relay.destination().attempts().back().event.retry_count == 2);
   CHECK(relay.destination().delivered() == Numbers{"a"});
   CHECK(relay.event("a").publish_status == Status::succeeded);
+}
+
+TEST_CASE("the test kit spreads five attempts over hours, in order, and purges nothing") {
+  TestRelay relay;
+  relay.destination().fail_next(5);
+  relay.append(with_five_attempts(paid("a")));
+  relay.append(paid("behind"));
+  CHECK(relay.run_for(6h) == 0);
+  CHECK(relay.dead().empty());
+  CHECK(relay.run_for(1h) == 0);
+  CHECK(relay.dead() == Numbers{"a"});
+  CHECK(times_of(relay).size() == 5);
+  REQUIRE(relay.repository().requeue({}, 1) == 1);
+  CHECK(relay.run_for(24h * 400) == 2);
+  CHECK(relay.event("behind").publish_status == Status::succeeded);
 }
 
 TEST_CASE("the test kit delivers what the application appends through its store, and delayed events at their time") {
@@ -58,8 +79,8 @@ TEST_CASE("the test kit delivers what the application appends through its store,
 }
 
 TEST_CASE("the test kit keeps an aggregate in order, and a dead event blocks it or not as the options say") {
-  const DeadHead dead_head = GENERATE(DeadHead::block, DeadHead::skip);
-  TestRelay relay({.ordering = Ordering::aggregate, .dead_head = dead_head});
+  const auto dead_head = GENERATE(as<std::optional<DeadHead>>{}, std::nullopt, DeadHead::block, DeadHead::skip);
+  TestRelay relay({.dead_head = dead_head});
   relay.destination().answer_with(
       [](const Event& event) { return event.event_no == "a1" ? Outcome::retry("no") : Outcome::delivered(); });
   for (const NewEvent& event : {paid("a1", "a"), paid("a2", "a"), paid("b1", "b")}) relay.append(event);
@@ -79,9 +100,9 @@ TEST_CASE("the test kit lists any number of dead events, and leaves those of oth
   TestRelay relay({.pattern = "order.*"});
   relay.destination().fail_next(0);
   relay.destination().fail_next(250, Outcome::rejected("no"));
-  relay.append(paid("other"));
+  relay.append(paid("other", "other"));
   for (int number = 0; number <= 250; ++number) {
-    NewEvent event = paid(std::to_string(number));
+    NewEvent event = paid(std::to_string(number), std::to_string(number));
     event.topic = "order.paid";
     relay.append(event);
   }
@@ -99,7 +120,7 @@ TEST_CASE("the test kit probes a destination that is down, and counts no attempt
   relay.append(paid("a"));
   CHECK(relay.run() == 0);
   CHECK(relay.run_for(1h) == 1);
-  CHECK(times_of(relay) == Times{0s, 1s, 3s, 7s});
+  CHECK(times_of(relay) == Times{0s, 1s, 2s, 3s});
   CHECK(relay.event("a").retry_count == 0);
 }
 
@@ -184,12 +205,13 @@ TEST_CASE("the test kit makes each attempt at its due time, however the time is 
       NewEvent event = paid(std::to_string(count), std::to_string(count));
       const Duration delay = 1s * *rc::gen::inRange(0, 30);
       event.next_retry_time = testing::kRelayStartTime + delay;
-      failures[event.event_no] = *rc::gen::inRange(0, 4);
+      // With a long streak of failures, the relay would pause.
+      failures[event.event_no] = count <= 5 ? *rc::gen::inRange(0, 4) : 0;
       for (int at = 0; at <= failures[event.event_no]; ++at) expected[event.event_no].push_back(delay + at * 7s);
       relay.append(event);
     }
     relay.destination().answer_with([&](const Event& event) {
-      return event.retry_count < failures.at(event.event_no) ? Outcome::retry("no") : Outcome::delivered();
+      return failures.at(event.event_no)-- > 0 ? Outcome::retry("no") : Outcome::delivered();
     });
     for (int runs = *rc::gen::inRange(0, 10); runs > 0; --runs) relay.run_for(1s * *rc::gen::inRange(0, 10));
     relay.run_for(1min);
