@@ -70,9 +70,10 @@ class OnEachDatabase(RefusedRows):
         before = self.everything()
         self.assertIn("would create table biz_outbox_event\n", self.waybill("init", "--dry-run").stdout)
         self.assertEqual(self.everything(), before)
-        self.assertRegex(self.waybill("init").stderr, r"\Ainit: .* is ready, without a preset: no order.*\n\Z")
+        self.assertRegex(self.waybill("init").stderr, r"\Ainit: .* is ready.*\n\Z")
         self.put("E1")
         self.assertEqual(self.mend(), "")
+        self.assertEqual(self.deliver(), ["E1"])
         self.assertIn("WAYBILL OK", self.waybill("check").stdout)
 
     def test_a_dry_run_of_init_for_an_existing_table_changes_nothing(self):
@@ -213,7 +214,7 @@ class OnEachDatabase(RefusedRows):
         script = self.waybill("init", "--print-sql").stdout
         self.assertNotRegex(script, r"(?m)/\*|--|^(BEGIN|COMMIT)")
         statements = script.strip().split(";\n\n")
-        self.assertEqual(len(statements), re.sub(r"(?s)(\$\w*\$).*?\1", "", script).count(";"))
+        self.assertEqual(len(statements), re.sub(r"(?s)(\$\w*\$|').*?\1", "", script).count(";"))
         for statement in ["BEGIN", *statements, "COMMIT"]:
             self.sql(statement)
         self.put("E1")
@@ -265,7 +266,7 @@ class OnSqlite(Store, OnEachDatabase):
         self.waybill("init")
         (create,), *indexes = self.sql("SELECT sql FROM sqlite_schema WHERE tbl_name = ? ORDER BY rowid", OUTBOX)
         self.sql(f"DROP TABLE {OUTBOX}")
-        create = create.replace(" PRIMARY KEY AUTOINCREMENT", " NOT NULL").replace("NOT NULL DEFAULT 5", "DEFAULT 9")
+        create = create.replace(" PRIMARY KEY AUTOINCREMENT", " NOT NULL").replace("NOT NULL DEFAULT 40", "DEFAULT 9")
         self.sql(create[:-1] + ", key TEXT DEFAULT 'a, (b' -- the tenant's\n, twice AS (id * 2), PRIMARY KEY (id), "
                  "CHECK (id > 0))")
         for statement in [*(index for (index,) in indexes), f"CREATE INDEX mine ON {OUTBOX} (key)",

@@ -16,9 +16,11 @@ NUMBERS = [f"E{n}" for n in range(1, 10)]
 
 
 class RefusedRows:
-    def each_refusal(self, condition):
+    def each_refusal(self, condition, *rules):
         """Yields the statement that ends each, with new events. E3 and E6 are of one aggregate."""
         self.waybill("init")
+        if rules:
+            self.waybill("rules", *rules)
         for begin, end in self.refusals(condition):
             self.sql("DELETE FROM biz_outbox_event")
             for number in NUMBERS:
@@ -31,24 +33,24 @@ class RefusedRows:
                 self.sql(f"SELECT event_no FROM biz_outbox_event WHERE publish_status = {status} ORDER BY id")]
 
     def test_rows_whose_update_is_refused_block_only_their_own_aggregates(self):
-        for end in self.each_refusal("NEW.event_no IN ('E3', 'E8')"):
-            relay = self.waybill("relay", "--drain", "--to", "stdout:", "--order", "aggregate")
+        for end in self.each_refusal("NEW.event_no IN ('E3', 'E8')", "write-once=no"):
+            relay = self.waybill("relay", "--drain", "--to", "stdout:")
             self.assertEqual([json.loads(line)["id"] for line in relay.stdout.splitlines()],
                              ["E1", "E2", "E4", "E5", "E7", "E9"])
             self.assertRegex(relay.stderr, "(?s)row of event E3 .*refuses.*row of event E8")
             self.assertIn("refuses to change the row of event E3", self.waybill("check", status=2).stdout)
-            self.assertEqual(self.deliver(), ["E6"])
+            self.assertEqual(self.deliver(), [])
             self.sql(end)
-            self.assertEqual(self.deliver(), ["E3", "E8"])
+            self.assertEqual(self.deliver(), ["E3", "E6", "E8"])
             self.assertEqual(self.findings(), {})
 
     def test_a_running_relay_delivers_a_row_once_its_update_is_no_longer_refused(self):
-        end = next(self.each_refusal("NEW.event_no = 'E3'"))
+        end = next(self.each_refusal("NEW.event_no = 'E3'", "write-once=no"))
         log = self.enterContext(tempfile.TemporaryFile())
         with subprocess.Popen([self.command, "relay", "--store", self.url, "--to", "stdout:"], stdout=log,
                               stderr=log) as relay:
             try:
-                eventually(lambda: len(self.numbers_in(2)) == 8, "the other events")
+                eventually(lambda: len(self.numbers_in(2)) == 7, "the other events")
                 self.sql(end)
                 eventually(lambda: self.numbers_in(2) == NUMBERS, "the refused event")
             finally:
@@ -72,10 +74,9 @@ class RefusedRows:
 
     def test_a_write_once_relay_sends_an_event_only_once_even_if_its_row_refuses_updates(self):
         for end in self.each_refusal("NEW.event_no = 'E3'"):
-            once = ("--to", "stdout:", "--write-once")
-            self.assertEqual(self.deliver(*once), NUMBERS)
+            self.assertEqual(self.deliver(), NUMBERS)
             self.assertEqual(self.numbers_in(0), ["E3"])
             self.assertIn("row of event E3", self.findings()["refused-row"])
             self.sql(end)
-            self.assertEqual(self.deliver(*once), [])
+            self.assertEqual(self.deliver(), [])
             self.assertEqual(self.numbers_in(2), NUMBERS)

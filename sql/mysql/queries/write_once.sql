@@ -5,8 +5,8 @@
 -- One statement, so one snapshot, with rows of four kinds: the id of a new event; a blocker with its aggregate; the
 -- id 0 if some new event is not where the index has the others; and the first due times. Without the casts, the ids
 -- would come as DECIMAL, and those from 2^63 could not be read.
--- ? ? the ids to skip; {ours}; ? limit; ? ? whether dead events block; ? limit; ? limit of the pending events beyond the
--- horizon (see kHoldHorizon) that are looked at; ? whether the index has retry_count.
+-- ? ? the ids to skip; {ours}; ? limit; ? ? whether dead events block; ? limit; ? limit of the pending events beyond
+-- the horizon (see kHoldHorizon) that are looked at; ? whether the index has retry_count.
 (SELECT id, NULL, NULL, CAST(NULL AS DATETIME(6)) FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} AND (id < ? OR id > ?) {ours}
  ORDER BY id LIMIT ?)
