@@ -61,7 +61,7 @@ class Awake : public InShops {
 
 TEST_CASE_METHOD(Awake, "an ordered aggregate that alternates between two routes is delivered despite a backlog") {
   put_alternating();
-  Words words{"relay", "--order", "aggregate", "--to", "even=stdout:", "--to", "odd=stdout:", "--poll", "100ms"};
+  Words words{"relay", "--to", "even=stdout:", "--to", "odd=stdout:", "--poll", "100ms"};
   SECTION("by a drain") {
     words.emplace_back("--drain");
     CHECK(start(words)->wait().exit_code == 0);

@@ -231,6 +231,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: init, relay, doctor, list and show report m
   shop->run(
       "INSERT INTO lax (id, event_no, event_type, event_headers) VALUES (1, 'null', NULL, NULL), "
       "(2, 'empty', '', NULL), (3, 'bytes', 'T', X'FF'), (4, 'good', 'T', NULL)");
+  shop->run("UPDATE lax SET aggregate_id = event_no");
   ShopCommand command(*shop);
   command.configure(model);
   const auto reason = Catch::Contains("column event_type is NULL");

@@ -56,10 +56,8 @@ const std::vector<Ledger>& ledgers() {
 /// Relays that append to one file, one after the other.
 class Relays {
  public:
-  Relays(const ShopCommand& command, bool ordered)
-      : command_(command),
-        ordered_(ordered),
-        output_(::open(path().c_str(), O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600)) {}
+  explicit Relays(const ShopCommand& command)
+      : command_(command), output_(::open(path().c_str(), O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600)) {}
   ~Relays() { ::close(output_); }
   Relays(const Relays&) = delete;
   Relays& operator=(const Relays&) = delete;
@@ -78,8 +76,6 @@ class Relays {
                 "20ms",
                 "--recovery",
                 "50ms",
-                "--order",
-                ordered_ ? "aggregate" : "none",
                 "--retry",
                 "10ms"};
     words.insert(words.end(), more.begin(), more.end());
@@ -96,7 +92,6 @@ class Relays {
 
  private:
   const ShopCommand& command_;
-  bool ordered_;
   int output_;
   int count_{0};
 };
@@ -106,7 +101,7 @@ void audit(Shop& shop, const Ledger& ledger, const std::string& text, std::size_
   CHECK(numbers_of(output.deliveries).size() == rows);
   CHECK(shop.value(ledger.undelivered) == "0");
   if (ledger.ordered) CHECK(order_breaks(output.deliveries) == std::vector<std::string>{});
-  CHECK(repeats_within_a_claim(output.deliveries) == std::vector<std::string>{});
+  CHECK(repeats_within_a_claim(output.deliveries, false) == std::vector<std::string>{});
   std::cout << ledger.table << ": " << count_repeats(output.deliveries) << " deliveries repeated" << std::endl;
 }
 
@@ -120,7 +115,8 @@ TEST_CASE_METHOD(InShops, "kills: relays on a user's table lose nothing, every r
   ShopCommand command{*shop};
   command.configure(model);
   (void)command.ok({"init"});
-  Relays relays{command, ledger.ordered};
+  if (!ledger.ordered) (void)command.ok({"rules", "order=none"});
+  Relays relays{command};
   int rows = 0;
   for (int round = 0; round < kRounds; ++round) {
     const auto relay = relays.start();

@@ -45,7 +45,7 @@ TEST_CASE_METHOD(Working, "work: the program gets each message, and status 0 say
   const ProcessResult result = work(
       "cat >> seen\necho \"$WAYBILL_EVENT_NO $WAYBILL_EVENT_TYPE $WAYBILL_AGGREGATE_TYPE $WAYBILL_AGGREGATE_ID "
       "$WAYBILL_ATTEMPT\" >> environment\n",
-      {"--format", "payload", "--order", "aggregate"});
+      {"--format", "payload"});
   CHECK_THAT(result.err, Contains("delivered 2, failed 0"));
   CHECK(Json::parse(read_file(command.path("seen")).substr(0, read_file(command.path("seen")).find('\n'))) ==
         Json{{"n", 1}});

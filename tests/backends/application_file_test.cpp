@@ -41,7 +41,7 @@ TEST_CASE("a healthy file that uses the application's own SQL functions is not r
   }
   CHECK(deliver_all(*file.open()).size() == kAllEvents);
   CHECK(back_up(file.options, {file.options.path + ".backup"}).events == kAllEvents);
-  CHECK(file.log.lines().empty());
+  CHECK(file.log.lines() == std::vector<std::string>{"changed the store's rule recover: salvage -> verify"});
   CHECK((file.content() == before));
   CHECK(file.is_sound_for_application());
 }

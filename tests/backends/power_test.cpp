@@ -15,6 +15,7 @@
 #include "backends/random_calls.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "support/rounds.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill::test {
 namespace {
@@ -160,6 +161,7 @@ class Life {
     };
     try {
       const auto store = after.open(cut.mode);
+      if (cut.mode == OpenMode::create) change_rules(*store, {{"recover", ""}});  // Only this `init` has the option.
       SQLite::Database other = after.other_program();
       const std::string found = content_of(other);
       std::size_t state = states_.size();

@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "backends/sqlite_fixture.hpp"
+#include "waybill/backends/open.hpp"
 
 namespace waybill::test {
 namespace {
@@ -15,6 +16,7 @@ class RuledFile : public StoreFile {
     return open_sqlite(sqlite_options(Url::parse(url(query)), {.mode = mode, .clock = clock, .log = log.sink()}));
   }
   StoreRules init_with(const std::string& query) { return read_rules(*open_with(query, OpenMode::create)); }
+  void init_without_rules() { change_rules(*create(), {{"preset", ""}}); }
   std::uint64_t backlog() { return open_with("")->backlog().depth(); }
 };
 
@@ -51,17 +53,17 @@ TEST_CASE_METHOD(RuledFile, "a URL with max_events but no drop_order uses the st
   CHECK(open_with("")->find("E1").has_value());
 }
 
-TEST_CASE_METHOD(RuledFile, "with a preset, the store's max_events overrides the URL's, with one warning") {
+TEST_CASE_METHOD(RuledFile, "the store's max_events overrides the URL's, with one warning") {
   const std::string own = GENERATE("50", "0");
   init_with("preset=device&max_events=5");
-  (void)open_with("max_events=" + own, OpenMode::create);
   (void)open_with("max_events=" + own)->append(make_events("E", 20));
   CHECK(backlog() == 5);
   REQUIRE(log.lines().size() == 2);  // The other line is about the drops.
   CHECK(log.has({"asks for max_events=" + own, "the store's rule max_events=5 holds"}));
 }
 
-TEST_CASE_METHOD(RuledFile, "without a preset, max_events in a URL overrides the store's rule, with a warning") {
+TEST_CASE_METHOD(RuledFile, "in an older store, max_events in a URL overrides the rule, with a warning") {
+  init_without_rules();
   init_with("max_events=5&on_full=drop_oldest&drop_order=*,alarm.*");
   const auto store = open_with("max_events=10");
   (void)store->append(make_events("E", 10));
@@ -79,22 +81,34 @@ TEST_CASE_METHOD(RuledFile, "the device preset drops no event without a limit, o
 
 TEST_CASE_METHOD(RuledFile,
                  "a second init changes the rules that init has set, but not those that an operator has changed") {
-  init_with("preset=device&max_events=5&max_bytes=2MiB");
+  init_with("max_events=5&max_bytes=2MiB");
   change_rules(*open_with(""), {{"max_events", "7"}});
-  const StoreRules rules = init_with("preset=device&max_events=6&max_bytes=4096KiB");
+  const StoreRules rules = init_with("max_events=6&max_bytes=4096KiB");
   CHECK(rules.value("max_events") == "7");
   CHECK(rules.value("max_bytes") == "4MiB");
   CHECK(log.has({"changed the store's rule max_bytes: 2MiB -> 4MiB"}));
 }
 
-TEST_CASE_METHOD(RuledFile, "a store without rules gets neither a metadata entry nor a file for rules") {
-  CHECK_FALSE(open_with("profile=device&recover=salvage", OpenMode::create)->note("rules").has_value());
+TEST_CASE_METHOD(RuledFile, "a new limit in the URL of init does not inherit the earlier URL's on_full") {
+  init_with("max_events=5&on_full=drop_oldest");
+  CHECK(init_with("max_events=6").value("on_full") == "reject");
+}
+
+TEST_CASE_METHOD(RuledFile, "init_store() records the preset only in the call that creates the tables") {
+  CHECK(read_rules(*init_store(url()).connect()).value("preset") == "production");
+  change_rules(*open(), {{"preset", ""}});
+  CHECK(read_rules(*init_store(url()).connect()).all().empty());
+}
+
+TEST_CASE_METHOD(RuledFile, "init gives an older store no rule for its profile and its recovery") {
+  init_without_rules();
+  CHECK(init_with("profile=device&recover=salvage").all().empty());
   CHECK_FALSE(fs::exists(options.path + "-rules"));
 }
 
 TEST_CASE_METHOD(RuledFile, "an unknown time zone is refused as a rule") {
   CHECK_THROWS_AS(change_rules(*create(), {{"time_zone", "Mars/Olympus"}}), ConfigError);
-  CHECK(read_rules(*open()).all().empty());
+  CHECK(read_rules(*open()).find("time_zone") == nullptr);
 }
 
 TEST_CASE_METHOD(RuledFile, "with preset=device, events and rules survive a lost header or metadata page") {
@@ -116,10 +130,20 @@ TEST_CASE_METHOD(RuledFile, "with preset=device, events and rules survive a lost
   CHECK(read_rules(*store) == rules);
 }
 
+TEST_CASE_METHOD(RuledFile, "an init that salvages or quarantines an older store gives it no preset") {
+  const std::string recover = GENERATE("salvage", "quarantine");
+  init_without_rules();
+  append_many(*open(), "E", 50);
+  std::fstream(path(), std::ios::in | std::ios::out | std::ios::binary) << std::string(16, '\xff');
+  CHECK(init_with("recover=" + recover).all().empty());
+  CHECK(log.has({"was damaged"}));
+  CHECK(backlog() == (recover == "salvage" ? 50 : 0));
+}
+
 TEST_CASE_METHOD(RuledFile, "a new file does not inherit the rules of the one that was at its path") {
   init_with("preset=device");
   fs::remove(path());
-  CHECK(init_with("").all().empty());
+  CHECK(init_with("").value("preset") == "production");
   CHECK_FALSE(fs::exists(options.path + "-rules"));
 }
 

@@ -172,6 +172,27 @@ TEST_CASE("the printed schema makes the same tables as init") {
   require_works(*printed.open(), "E1");
 }
 
+TEST_CASE("the printed schema needs no path for the rules that only a file has") {
+  SqliteOptions options;
+  options.max_events = 5;
+  CHECK_THAT(sqlite_schema_sql(options), Contains(R"("max_events":)"));
+}
+
+TEST_CASE("init changes the former default of max_retry_count, and nothing else of the column") {
+  StoreFile file;
+  SQLite::Database database = file.other_program();
+  std::string script = sqlite_schema_sql({});
+  const std::string today = "max_retry_count   INTEGER NOT NULL DEFAULT 40";
+  script.replace(script.find(today), today.size(),
+                 "max_retry_count INT CHECK (max_retry_count < 50) NOT NULL DEFAULT 5");
+  database.exec(script + "DELETE FROM waybill_note WHERE name = 'former attempts'");
+  const auto store = file.create();
+  insert_plain(database);
+  CHECK(store->find("P1")->max_retry_count == 40);
+  CHECK_THROWS_AS(insert_plain(database, {{"event_no", "'P2'"}, {"max_retry_count", "50"}}), SQLite::Exception);
+  CHECK(is_sound(database));
+}
+
 TEST_CASE("indexes: the seed's whole set only when asked for, also later") {
   StoreFile file;
   (void)file.create();
@@ -198,7 +219,7 @@ TEST_CASE("a row by plain SQL with only the required columns gets the defaults a
   CHECK(event->publish_status == Status::pending);
   CHECK(event->event_version == 1);
   CHECK(event->retry_count == 0);
-  CHECK(event->max_retry_count == 5);
+  CHECK(event->max_retry_count == 40);
   CHECK(event->version == 0);
   CHECK_FALSE(event->deleted);
   CHECK_FALSE(event->next_retry_time.has_value());

@@ -19,7 +19,11 @@ TEST_CASE("an empty store is ok, with performance data") {
 TEST_CASE("each threshold warns and is critical at its value") {
   const Cli cli;
   cli.init();
-  cli.put({event_json("dead")});
+  // A backlog without a relay is a warning by itself, so this one has a relay whose route is paused.
+  (void)cli.ok({"relay", "--to", "stdout:", "--drain"});
+  (void)cli.ok({"pause", "--all"});
+  const auto relay = cli.start({"relay", "--to", "stdout:"});
+  cli.put({event_json("dead", "2")});
   cli.fail_all("boom");
   Json old = event_json("old");
   old["create_time"] = "2020-01-01T00:00:00Z";
@@ -36,7 +40,7 @@ TEST_CASE("each threshold warns and is critical at its value") {
     words.insert(words.end(), thresholds.begin(), thresholds.end());
     return cli.on_store(words);
   };
-  CHECK(check({}).exit_code == 0);
+  CHECK(eventually([&] { return check({}).exit_code == 0; }));
   CHECK(check({"--backlog-warn", "3"}).exit_code == 0);
   CHECK(check({"--backlog-warn", "2"}).exit_code == 1);
   CHECK(check({"--backlog-warn", "1", "--backlog-crit", "2"}).exit_code == 2);

@@ -69,7 +69,7 @@ TEST_CASE("init, put, relay in order, stats, put again: what went in comes out o
   cli.init();
   CHECK(cli.on_store({"put", "in.ndjson"}).err == "put: 329 inserted, 0 duplicates, 0 conflicts, 0 refused\n");
 
-  const ProcessResult relay = cli.on_store({"relay", "--to", "stdout:", "--order", "aggregate", "--drain"});
+  const ProcessResult relay = cli.on_store({"relay", "--to", "stdout:", "--drain"});
   CHECK(relay.exit_code == 0);
   CHECK(relay.err == "delivered 329, failed 0, dead 0, left 0\n");
   const auto lines = parse_lines(relay.out);

@@ -49,7 +49,7 @@ TEST_CASE("the format of a line is an option of the URL") {
 TEST_CASE("only routed events are taken, the first matching route decides, --json gives the summary") {
   const Cli cli;
   cli.init();
-  Json bill = event_json("bill");
+  Json bill = event_json("bill", "2");
   bill["topic"] = "bill.sent";
   Json http = event_json("http");
   http["publish_channel"] = "HTTP";
@@ -68,12 +68,11 @@ TEST_CASE("only routed events are taken, the first matching route decides, --jso
   CHECK(Json::parse(cli.ok({"show", "bill", "--json"})).at("publish_status") == 0);
 }
 
-TEST_CASE("several workers deliver each event once, whole lines, in order per aggregate when asked") {
+TEST_CASE("several workers deliver each event once, whole lines, in order per aggregate") {
   const Cli cli;
   cli.init();
   cli.put(numbered(500));
-  const ProcessResult result =
-      cli.on_store({"relay", "--to", "stdout:", "--drain", "--workers", "4", "--batch", "7", "--order", "aggregate"});
+  const ProcessResult result = cli.on_store({"relay", "--to", "stdout:", "--drain", "--workers", "4", "--batch", "7"});
   CHECK(result.exit_code == 0);
   std::map<std::string, int> last;
   const auto lines = parse_lines(result.out);
@@ -197,9 +196,11 @@ TEST_CASE("a relay whose reader stands still ends within the shutdown deadline a
 TEST_CASE("dead events of the types named are cancelled, critical ones never") {
   const Cli cli;
   cli.init();
-  Json critical = event_json("critical");
+  Json plain = event_json("plain");
+  Json critical = event_json("critical", "2");
   critical["event_type"] = "ORDER_REFUNDED";
-  cli.put({event_json("plain"), critical});
+  plain["max_retry_count"] = critical["max_retry_count"] = 5;
+  cli.put({plain, critical});
   // Leases that ran out on events without budget: the relay's recovery makes them dead.
   {
     const auto store = cli.open();

@@ -17,6 +17,7 @@ Json created(const std::string& number, const std::string& time, const std::stri
 /// Two days of January 2020: three paid, of which two are delivered and one is dead; one sent and still pending.
 void fill_days(const Cli& cli) {
   cli.init();
+  (void)cli.ok({"rules", "purge-after=never"});  // Otherwise the relay rolls up the days itself, in order to purge.
   cli.put({created("dead", "2020-01-01T12:00:00Z")});
   cli.fail_all("boom");
   cli.put({created("E1", "2020-01-01T00:00:00Z"), created("E2", "2020-01-01T23:59:59.999999Z")});

@@ -182,8 +182,8 @@ TEST_CASE("10,000 topics find their routes, also beside a destination that is do
   cli.put(events);
   // Those that end in 7 first, so those that begin with t1 and do not, so all the others.
   const auto drain = [&](const std::string& sevens) {
-    return cli.on_store({"relay", "--drain", "--order", "aggregate", "--to", "t*7=" + sevens, "--to",
-                         "t1*=stdout:?format=event", "--to", "stdout:?format=payload"});
+    return cli.on_store({"relay", "--drain", "--to", "t*7=" + sevens, "--to", "t1*=stdout:?format=event", "--to",
+                         "stdout:?format=payload"});
   };
   const ProcessResult down = drain("exec:./later");
   CHECK(down.exit_code == 1);
@@ -215,8 +215,8 @@ TEST_CASE("a drain follows an aggregate from route to route") {
     events.back()["aggregate_id"] = "1";
   }
   cli.put(events);
-  const ProcessResult relay = cli.on_store({"relay", "--drain", "--order", "aggregate", "--to",
-                                            "even=stdout:?format=event", "--to", "odd=stdout:?format=event"});
+  const ProcessResult relay =
+      cli.on_store({"relay", "--drain", "--to", "even=stdout:?format=event", "--to", "odd=stdout:?format=event"});
   CHECK(relay.exit_code == 0);
   const std::vector<std::string> delivered = column(parse_lines(relay.out), "event_no");
   REQUIRE(delivered.size() == 20);

@@ -20,7 +20,7 @@ TEST_CASE("show has every column and keeps the payload back unless asked") {
   cli.put({event});
   const std::string text = cli.ok({"show", "E1"});
   for (const char* part : {"aggregate_id      1\n", "event_type        ORDER_PAID\n", "topic             order.paid\n",
-                           "max_retry_count   5\n", R"({"tenant":"t1"})", "--payload shows it"})
+                           "max_retry_count   40\n", R"({"tenant":"t1"})", "--payload shows it"})
     CHECK_THAT(text, Contains(part));
   CHECK(text.find(R"({"no":"E1"})") == std::string::npos);
   CHECK_THAT(cli.ok({"show", "E1", "--payload"}), Contains(R"({"no":"E1"})"));
@@ -34,9 +34,9 @@ TEST_CASE("show says where the event is and what happens next") {
   cli.init();
   Json scheduled = event_json("scheduled");
   scheduled["next_retry_time"] = "2090-01-01T00:00:00Z";
-  cli.put({event_json("dead")});
+  cli.put({event_json("dead", "2")});
   cli.fail_all("boom");
-  cli.put({event_json("retried")});
+  cli.put({event_json("retried", "3")});
   cli.fail_all("boom", std::chrono::hours{1});
   cli.put({event_json("delivered")});
   CHECK(cli.on_store({"relay", "--to", "stdout:", "--drain"}).exit_code == 0);
@@ -45,7 +45,7 @@ TEST_CASE("show says where the event is and what happens next") {
 
   CHECK_THAT(sentence(cli, "pending"), Contains("due now") && Contains("MQ:order.paid"));
   CHECK_THAT(sentence(cli, "scheduled"), Contains("not due before 2090-01-01T00:00:00"));
-  CHECK_THAT(sentence(cli, "retried"), Contains("failed 1 of 5 times, next attempt at 20"));
+  CHECK_THAT(sentence(cli, "retried"), Contains("failed 1 of 40 times, next attempt at 20"));
   CHECK_THAT(sentence(cli, "dead"), Contains("dead: ") && Contains("waybill retry --store sqlite:a.db dead"));
   CHECK_THAT(cli.ok({"show", "dead"}), Contains("failed deliveries\n  20") && Contains("fail: boom\n"));
   CHECK_THAT(cli.ok({"show", "pending"}), !Contains("failed deliveries"));

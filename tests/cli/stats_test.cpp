@@ -8,7 +8,10 @@ using Catch::Matchers::Contains;
 TEST_CASE("stats of an empty store") {
   const Cli cli;
   cli.init();
-  CHECK(cli.stats() ==
+  Json stats = cli.stats();
+  CHECK(stats.at("rules").at("preset") == "production");
+  stats.erase("rules");
+  CHECK(stats ==
         Json::parse(R"({"by_status":{"pending":0,"in_progress":0,"succeeded":0,"failed":0,"cancelled":0},"dead":0,
                         "backlog":0,"oldest_pending_age_s":null,"unroutable":null,
                         "archived":0,"purged":0,"dropped":0,"routes":[]})"));

@@ -12,15 +12,16 @@ namespace {
 
 using Catch::Matchers::Contains;
 
-const std::string kReadyWithoutPreset =
-    "init: sqlite:a.db is ready, without a preset: no order, only five attempts, no purging. `waybill init --store "
-    "sqlite:a.db --preset production` changes that\n";
+const std::string kReady =
+    "init: sqlite:a.db is ready, with the preset production. Finished events are deleted after 7d; "
+    "`waybill rules` shows and changes all rules\n";
 
 TEST_CASE("init again changes nothing") {
   const Cli cli;
-  CHECK(cli.on_store({"init"}).err == kReadyWithoutPreset);
+  CHECK(cli.on_store({"init"}).err == kReady);
   cli.put({event_json("E1")});
-  CHECK(Json::parse(cli.ok({"init", "--json"})) == Json{{"store", "sqlite:a.db"}, {"ready", true}});
+  CHECK(Json::parse(cli.ok({"init", "--json"})) ==
+        Json{{"store", "sqlite:a.db"}, {"ready", true}, {"preset", "production"}});
   CHECK(cli.stats().at("by_status").at("pending") == 1);
 }
 
@@ -92,7 +93,7 @@ TEST_CASE("doctor reports a missing index beside all else, and init makes it") {
   }
   CHECK(doctor_says(cli, "routes").at("level") == "ok");
   CHECK_THAT(cli.on_store({"init"}).err, Contains("created index idx_outbox_failed of biz_outbox_event"));
-  CHECK(cli.on_store({"init"}).err == kReadyWithoutPreset);
+  CHECK(cli.on_store({"init"}).err == kReady);
   (void)cli.ok({"doctor"});
 }
 

@@ -12,8 +12,8 @@ from testkit import PATIENCE, Server, eventually  # noqa: E402
 def play(stack, program, kind):
     # A reset gives a session of MySQL the server's character set.
     server = Server.of(stack, kind, "--character-set-server=latin1", "--collation-server=latin1_swedish_ci").start()
-    service = stack.enter_context(subprocess.Popen([program, server.url + "?preset=production"], text=True,
-                                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+    service = stack.enter_context(subprocess.Popen([program, server.url], text=True, stdin=subprocess.PIPE,
+                                                   stdout=subprocess.PIPE))
     stack.callback(service.kill)
 
     def order(numbers):
