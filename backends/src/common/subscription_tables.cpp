@@ -11,6 +11,7 @@
 #include "common/subscription_tables.hpp"
 
 #include <algorithm>
+#include <bit>
 
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
@@ -318,7 +319,18 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscripti
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::held_aggregates(Id subscription, IdList aggregates) {
-  return read_rows_with_ids(open_store_.rows(), "held_aggregates", subscription, aggregates, read_id);
+  Statements& statements = open_store_.rows();
+  if (!statements.driver().list_places)
+    return read_rows_with_ids(statements, "held_aggregates", subscription, aggregates, read_id);
+  Ids found;
+  in_parts(aggregates, [&](auto part) {
+    // A hash may be negative, and add_list() would give it to MySQL as an id, which is unsigned there.
+    // The list is padded in the same way.
+    Statement& query = statements.named_list("held_aggregates", part.size()).add(subscription);
+    for (std::size_t at = 0; at < std::bit_ceil(part.size()); ++at) query.add(part[std::min(at, part.size() - 1)]);
+    for (const Query row(query); row->next();) found.push_back(read_id(*row));
+  });
+  return found;
 }
 
 void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows) {

@@ -9,6 +9,9 @@
 // in-memory store's answer for any backlog up to that size. Beyond them it takes only as many as one claim could use:
 // of events that were never claimed, and again of those that have come back, such as retries. When it has enough of the
 // first kind, it asks for no more. That starves nobody, since the events in front leave that kind for good.
+//
+// There is one exception. A scheduled event that fell due less than a lease ago may have been passed by a later one
+// that is still in progress, and that can be anywhere. Then the rest is read too, but only for such events.
 
 #include <algorithm>
 #include <map>
@@ -105,6 +108,7 @@ class ClaimSelector::Impl {
 
   void offer(const Event& event) {
     if (is_final(event.publish_status) || event.deleted) return;
+    if (has_enough() && event.publish_status != Status::in_progress) return;
     if (is_dead(event) && request.dead_head == DeadHead::skip) return;
     if (event.publish_status != Status::in_progress && !is_dead(event) && !is_due(event, now))
       next_due_ = std::min(*event.next_retry_time, next_due_.value_or(Timestamp::max()));
@@ -116,6 +120,8 @@ class ClaimSelector::Impl {
     Aggregate& aggregate = aggregates_[event.aggregate_type + '\0' + event.aggregate_id];  // Neither may hold a NUL.
     if (event.publish_status == Status::in_progress) candidates_.add_leased(event, &aggregate.candidates);
     aggregate.is_held = aggregate.is_held || !keep(event, &aggregate.candidates);
+    if (!aggregate.is_held && is_scheduled(event) && event.next_retry_time > now - request.lease)
+      may_be_overtaken = true;
   }
 
   [[nodiscard]] bool has_enough() const {
@@ -133,6 +139,7 @@ class ClaimSelector::Impl {
 
   const ClaimRequest& request;
   const Timestamp now;
+  bool may_be_overtaken{false};  ///< A later event than one of the candidates may be in progress.
   Timestamp position_time{};
   ClaimResult result;
 
@@ -172,7 +179,7 @@ ClaimSelector::~ClaimSelector() = default;
 
 bool ClaimSelector::offer(const Event& event) {
   impl_->offer(event);
-  return !impl_->has_enough();
+  return !impl_->has_enough() || impl_->may_be_overtaken;
 }
 
 std::vector<std::int64_t> ClaimSelector::choose() { return impl_->choose(); }

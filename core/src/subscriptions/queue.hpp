@@ -12,7 +12,8 @@
 // the later deliveries of that aggregate, have no due time until unblock_next_held_deliveries() gives them one.
 //
 // A delivery whose event is scheduled for later is held apart from its aggregate, by an inverted hash, so that it
-// blocks nothing and no claim has to pass it. The claim that finds it due puts it back.
+// blocks nothing and no claim has to pass it. The claim that finds it due puts it back. If more deliveries are due than
+// a claim reads, it also looks among those held apart from its candidates' aggregates.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -90,6 +91,7 @@ class DeliveryQueue {
     std::vector<Candidate> candidates{};  ///< They are in id order.
     ClaimedDeliveries claim{};            ///< It says whether and when there is more.
     bool has_held_deliveries{false};      ///< The subscription has held deliveries, which may block a queued candidate.
+    bool may_miss_scheduled{false};       ///< Deliveries that are due may still be held apart from their aggregates.
   };
 
   // A claim has two halves, so that the claims of many subscriptions can read their events together. They obey `limit`,
@@ -149,11 +151,13 @@ class DeliveryQueue {
   Ids remove_undelivered(const Ids& queued, const std::vector<HeldDelivery>& held);
   void apply_ordering_change(const ClaimRequest& request, Tables::Front& front);
   void rejoin_aggregates(std::vector<HeldDelivery>& due);
+  [[nodiscard]] bool rejoin_first_due(std::size_t most);
+  [[nodiscard]] std::unordered_map<Id, Id> rejoin_due_beside(std::span<const Candidate> candidates);
   void hold_followers(std::vector<HeldDelivery> rows);
   [[nodiscard]] std::vector<HeldDelivery> due_with_followers(const ClaimRequest& request,
                                                              const std::vector<HeldDelivery>& due, std::size_t most);
   [[nodiscard]] std::unordered_map<Id, Id> blocker_by_aggregate(const ClaimRequest& request,
-                                                                const std::vector<HeldDelivery>& rows);
+                                                                std::span<const Candidate> candidates);
   /// Deletes the deliveries, and makes due those that were behind the held ones.
   void remove(const Ids& queued, const std::vector<HeldDelivery>& held);
   /// Inserts or replaces the held rows, and deletes `from_queue`, those of them that were queued until now.

@@ -14,6 +14,8 @@ namespace {
 /// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
 /// those of other endpoints.
 constexpr std::size_t kMaxDueWaitingForGate = 100;
+/// So many scheduled deliveries of one aggregate are searched for those that are due. No index has them by their times.
+constexpr std::size_t kMaxScheduledReadPerAggregate = 200;
 
 /// Returns whether the gate lets the delivery go, and counts it if so.
 bool try_take_quota(EndpointQuota& quota, const HeldDelivery& row, const Event& event) {
@@ -21,6 +23,13 @@ bool try_take_quota(EndpointQuota& quota, const HeldDelivery& row, const Event& 
   if (!quota.allows(event)) return false;
   quota.take();
   return true;
+}
+
+/// Returns the row of a delivery whose event is scheduled for later. It ages from that time.
+HeldDelivery held_apart(HeldDelivery row, const Event& event) {
+  row.aggregate = ~row.aggregate;
+  row.due = row.queued = event.next_retry_time.value_or(row.changed);
+  return row;
 }
 
 /// Adds the event to the claim, with the state of this delivery in place of its own.
@@ -92,6 +101,32 @@ void DeliveryQueue::rejoin_aggregates(std::vector<HeldDelivery>& due) {
   hold(joining, {});
 }
 
+// Does so for the first `most` that are due, and returns whether there are no more.
+bool DeliveryQueue::rejoin_first_due(std::size_t most) {
+  std::vector<HeldDelivery> due = tables_.held_by_time(subscription_id_, txn_.now, most);
+  rejoin_aggregates(due);
+  return due.size() < most;
+}
+
+// Does so in the candidates' aggregates, or a backlog would let later events overtake a scheduled one that is long due.
+// Returns the first such delivery of each aggregate.
+std::unordered_map<Id, Id> DeliveryQueue::rejoin_due_beside(std::span<const Candidate> candidates) {
+  std::unordered_map<Id, Id> first;
+  if (candidates.empty()) return first;
+  std::set<Id> apart;
+  for (const Candidate& one : candidates) apart.insert(~one.row.aggregate);
+  std::vector<HeldDelivery> due;
+  for (const Id aggregate : tables_.held_aggregates(subscription_id_, Ids(apart.begin(), apart.end())))
+    for (HeldDelivery& row :
+         tables_.held_of(subscription_id_, aggregate, DeadHead::skip, kMaxScheduledReadPerAggregate)) {
+      if (row.due > txn_.now) continue;
+      first.try_emplace(~aggregate, row.event);
+      due.push_back(std::move(row));
+    }
+  rejoin_aggregates(due);
+  return first;
+}
+
 // Makes queued followers held. The first of each aggregate is due, and claims skip it until its predecessor has ended.
 void DeliveryQueue::hold_followers(std::vector<HeldDelivery> rows) {
   std::unordered_set<Id> aggregates;
@@ -131,13 +166,14 @@ std::vector<HeldDelivery> DeliveryQueue::due_with_followers(const ClaimRequest& 
   return taken;
 }
 
-/// Returns the first held delivery of each of these aggregates that has one.
+/// Returns the first held delivery of each queued candidate's aggregate that has one.
 std::unordered_map<Id, Id> DeliveryQueue::blocker_by_aggregate(const ClaimRequest& request,
-                                                               const std::vector<HeldDelivery>& rows) {
-  std::unordered_map<Id, Id> first;
-  if (rows.empty()) return first;
+                                                               std::span<const Candidate> candidates) {
   std::set<Id> aggregates;
-  for (const HeldDelivery& row : rows) aggregates.insert(row.aggregate);
+  for (const Candidate& one : candidates)
+    if (!one.is_held) aggregates.insert(one.row.aggregate);
+  std::unordered_map<Id, Id> first;
+  if (aggregates.empty()) return first;
   for (const Id aggregate : tables_.held_aggregates(subscription_id_, Ids(aggregates.begin(), aggregates.end())))
     for (const HeldDelivery& row : tables_.held_of(subscription_id_, aggregate, request.dead_head, 1))
       first.emplace(aggregate, row.event);
@@ -173,6 +209,7 @@ std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest&
     }
     if (++claim.refused_by_gate <= kMaxDueWaitingForGate || events[at] == nullptr) continue;
     if (const std::optional<Timestamp> until = postponement(*events[at])) {
+      if (row.aggregate < 0) row.aggregate = ~row.aggregate;  // It was due, so it holds its aggregate from now on.
       row.due = *until;
       row.changed = txn_.now;
       postponed.push_back(std::move(row));
@@ -201,6 +238,8 @@ DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest&
   hold_followers(std::move(front.followers_to_hold));
   std::vector<Tables::Queued>& queued = front.queued;
   std::vector<HeldDelivery> due;
+  if (ordered && stored.first_due && *stored.first_due <= now)
+    choice.may_miss_scheduled = !rejoin_first_due(request.limit + kMaxDueWaitingForGate);
   if (const Timestamp first = stored.first_due.value_or(HeldDelivery::kNever); first <= now)
     // The first may be in flight; find one that is not.
     due = under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, 1);
@@ -273,10 +312,13 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
   if (const SubscriptionProgress* progress = txn_.progress(subscription_id_))
     claim.given_up_count_at_claim = progress->given_up_count();
   // With ordering, a queued candidate must not overtake a held delivery of its aggregate, so look those up.
-  std::vector<HeldDelivery> fresh;
-  for (std::size_t at = 0; ordered && choice.has_held_deliveries && at < events.size(); ++at)
-    if (!candidates[at].is_held) fresh.push_back(candidates[at].row);
-  const std::unordered_map<Id, Id> first_held = blocker_by_aggregate(request, fresh);
+  const auto first_held =
+      blocker_by_aggregate(request, {candidates.data(), ordered && choice.has_held_deliveries ? events.size() : 0});
+  const auto first_rejoined = rejoin_due_beside({candidates.data(), choice.may_miss_scheduled ? events.size() : 0});
+  const auto follows = [&](const std::unordered_map<Id, Id>& firsts, const HeldDelivery& row) {
+    const auto first = firsts.find(row.aggregate);
+    return first != firsts.end() && tables_.is_before(first->second, row.event);
+  };
   // Take each candidate, or else add its held row to `waiting`, and its id to `leaving` if it was queued until now.
   std::vector<HeldDelivery> waiting;
   Ids leaving;
@@ -288,16 +330,14 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
   for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
     Candidate& one = candidates[at];
     if (!holds_aggregate(*events[at], txn_.now)) {
-      one.is_held ? void(freed.insert(one.row.aggregate)) : leaving.push_back(one.row.event);
-      one.row.aggregate = ~one.row.aggregate;
-      one.row.due = one.row.queued = events[at]->next_retry_time.value_or(txn_.now);  // It ages from its time.
-      waiting.push_back(std::move(one.row));
+      if (one.is_held) freed.insert(one.row.aggregate);
+      if (!one.is_held) leaving.push_back(one.row.event);
+      waiting.push_back(held_apart(std::move(one.row), *events[at]));
       continue;
     }
     if (under_way.must_wait(one.row)) continue;
-    const auto blocker = one.is_held ? first_held.end() : first_held.find(one.row.aggregate);
-    const bool behind = stopped.contains(one.row.aggregate) ||
-                        (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));
+    const bool behind = stopped.contains(one.row.aggregate) || follows(first_rejoined, one.row) ||
+                        (!one.is_held && follows(first_held, one.row));
     const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
     if (!behind && !scheduled && try_take_quota(quota, one.row, *events[at])) {
       add_to_claim(claim, subscription_id_, *events[at], std::move(one.row), one.is_held,

@@ -29,6 +29,17 @@ void rescan_within(ClaimResult& result, Duration wait) {
   result.at_rest = false;
 }
 
+/// Returns the function for ClaimRestriction::is_in_flight. The store calls it without the lock, so it has a copy.
+std::function<bool(std::string_view, std::string_view)> aggregates_in_flight(const InFlightEvents& events) {
+  std::vector<std::uint64_t> keys;
+  keys.reserve(events.size());
+  for (const auto& [id, flight] : events) keys.push_back(flight.keys.aggregate_key);
+  std::sort(keys.begin(), keys.end());
+  return [keys = std::move(keys)](std::string_view type, std::string_view id) {
+    return std::binary_search(keys.begin(), keys.end(), aggregate_hash(type, id));
+  };
+}
+
 }  // namespace
 
 ClaimResult Connection::claim(const ClaimRequest& request) {
@@ -123,6 +134,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
     needed[route] = request.partitions;
     restriction = shared_->fenced_restriction(Scope::all, std::move(needed));
   }
+  restriction.is_in_flight = aggregates_in_flight(active_work_.in_flight_events);  // Other routes may have some.
   request.restriction = &restriction;
   // While the claim runs it may take any new event of these routes, so other workers must not choose those.
   active_work_.running_store_claims.push_back(&request.routes);
@@ -214,12 +226,7 @@ ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   ClaimRestriction restriction{.scope = Scope::timed};
   request.restriction = &restriction;
   auto locked = lock();
-  // The store asks without the lock, so it gets a copy.
-  std::vector<std::uint64_t> aggregates;
-  for (const auto& [id, flight] : active_work_.in_flight_events) aggregates.push_back(flight.keys.aggregate_key);
-  restriction.is_in_flight = [&aggregates](std::string_view type, std::string_view id) {
-    return std::find(aggregates.begin(), aggregates.end(), aggregate_hash(type, id)) != aggregates.end();
-  };
+  restriction.is_in_flight = aggregates_in_flight(active_work_.in_flight_events);
   // These batches alternate with full batches of new events, so they get twice `retry_percent` of the limit. That gives
   // retries and delayed events about the share that they have in usual claims.
   if (shared_->has_backlog)
@@ -232,6 +239,10 @@ ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   result.at_rest = false;
   locked.lock();
   shared_->record_claim(request, result, *retry_or_delayed_claim_at_);
+  // The list may still take such an event for one that is not due, as when an operator has just sent it early.
+  for (const Event& event : result.events)
+    if (request.ordering == Ordering::aggregate)
+      shared_->queue.add_blocker(aggregate_hash(event.aggregate_type, event.aggregate_id), event.id);
   return result;
 }
 

@@ -110,6 +110,8 @@ class NewEventQueue {
   /// Call it when a chosen event was not delivered. The later events of its aggregate then wait until a new list has
   /// the event again.
   void give_back(std::int64_t id, const EventKeys& keys);
+  /// Makes the later events of the aggregate with this hash wait for this one, until the next list is made.
+  void add_blocker(std::uint64_t aggregate, std::int64_t id);
   /// Says that rows have changed. The next choice makes a new list, unless that would cost too much yet.
   void mark_stale() noexcept { is_stale_ = true; }
   /// Discards the list, so that the next choice must make a new one.
@@ -157,7 +159,6 @@ class NewEventQueue {
   void refresh_list(IWriteOnceTable& table, const ClaimRequest& request, const UnrecordedWork& active_work,
                     Timestamp now);
   [[nodiscard]] bool finds_event_behind_skipped(IEventRepository& store, QueuePass& queue_pass, Timestamp now);
-  void add_blocker(std::uint64_t aggregate, std::int64_t id);
 
   std::deque<Entry> entries_;
   /// For each aggregate, the lowest id that its later events must wait for.
