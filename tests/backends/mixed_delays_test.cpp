@@ -9,7 +9,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("mixed delays: claims keep each aggregate in order, and stop at an event that is not due") {
+TEST_CASE("mixed delays: claims keep each aggregate in order, and pass only a scheduled event") {
   StoreFile file;
   const auto store = GENERATE(false, true) ? file.create() : make_memory_repository();
   std::vector<NewEvent> events;
@@ -20,6 +20,7 @@ TEST_CASE("mixed delays: claims keep each aggregate in order, and stop at an eve
   }
   events[2000].next_retry_time.reset();
   events[2001].next_retry_time = store->now() + 1h;
+  events[2501].create_time = events[2501].next_retry_time = store->now() + 1h;  // Its writer's clock is fast.
   (void)store->append(events);
   const ClaimRestriction timed{.scope = ClaimRestriction::Scope::timed};
   ClaimRequest request = ordered_request();
@@ -29,13 +30,13 @@ TEST_CASE("mixed delays: claims keep each aggregate in order, and stop at an eve
     std::vector<Settlement> settlements;
     for (const Event& event : store->claim(request).events) {
       REQUIRE(event.event_no == std::to_string(next[event.aggregate_id]));
-      next[event.aggregate_id] += 2;
+      next[event.aggregate_id] += event.event_no == "1999" ? 4 : 2;
       settlements.push_back(settlement_of(event, Command::succeed));
     }
     (void)store->settle(settlements);
   }
   CHECK(next["0"] == 2000);
-  CHECK(next["1"] == 2001);
+  CHECK(next["1"] == 2501);
 }
 
 }  // namespace

@@ -44,6 +44,7 @@ void OrderedWorld::append_events(std::vector<NewEvent> events) {
     Event event;
     static_cast<EventContent&>(event) = events[i];
     event.id = results[i].id;
+    event.create_time = now();
     event.max_retry_count = events[i].max_retry_count;
     event.next_retry_time = events[i].next_retry_time;
     members_[key_of(event)].push_back(event.id);
@@ -59,6 +60,7 @@ void OrderedWorld::append_aggregates(const std::string& prefix, int aggregates, 
       events.push_back(make_event("E" + std::to_string(++appended_), prefix + std::to_string(i)));
       events.back().topic = topic_of(i);
       events.back().max_retry_count = 3;
+      if (follower > 0 && percent(3)) events.back().next_retry_time = now() + 1s * between(6, 400);
     }
     append_events(std::move(events));
   }
@@ -149,10 +151,14 @@ void OrderedWorld::check_claimed(Relay& relay, const ClaimRequest& request, cons
 
 bool OrderedWorld::blocked(const Event& event, const std::set<std::int64_t>& taken_with_it) const {
   for (const std::int64_t id : members_.at(key_of(event))) {
-    if (id >= event.id) return false;
-    const Event& earlier = events_.at(id);
-    if (is_final(earlier.publish_status) || taken_with_it.count(id) != 0) continue;
-    if (options_.dead_head == DeadHead::skip && is_dead(earlier)) continue;
+    const Event& other = events_.at(id);
+    if (id >= event.id) {
+      if (event.publish_status != Status::pending || !event.next_retry_time) return false;
+      if (other.publish_status == Status::in_progress) return true;
+      continue;
+    }
+    if (is_final(other.publish_status) || taken_with_it.count(id) != 0 || !holds_aggregate(other, now())) continue;
+    if (options_.dead_head == DeadHead::skip && is_dead(other)) continue;
     return true;
   }
   return false;

@@ -30,6 +30,15 @@ void put_off_the_order_index() {
   (void)store->claim(ordered_request());
 }
 
+void claim_beside_many_scheduled() {
+  StoreFile file;
+  const auto store = file.create();
+  append_many(*store, "S", 300);
+  file.other_program().exec("UPDATE biz_outbox_event SET aggregate_id = 'one', next_retry_time = 2 * create_time");
+  append(*store, make_event("new", "one"));
+  REQUIRE(store->claim(ordered_request(1)).events.size() == 1);
+}
+
 /// Pieces of other statements.
 bool is_fragment(const Named& query) {
   return query.name == "filter" || query.name == "unowed" || query.name == "unqueued" ||
@@ -63,6 +72,7 @@ void drop_in_order(StoreFile& file) {
     (void)store->stats({});
   }
   file.options.max_events = 0;
+  file.other_program().exec("DELETE FROM waybill_note WHERE name = 'rules'");  // They would keep max_events.
   const auto store = file.open();
   for (NewEvent& event : make_events("large", 30)) {
     event.event_payload = '"' + std::string(40'000, 'x') + '"';
@@ -216,6 +226,7 @@ std::set<std::string> texts_of_a_tour() {
   drop_in_order(ordered);
   mend_a_unit();
   put_off_the_order_index();
+  claim_beside_many_scheduled();
   (void)fail_often(10);
   consume(file);
   adopt_a_table(trace);
@@ -315,6 +326,7 @@ constexpr std::array<Expected, 15> kPlans{{
     {"earlier_unsettled", "idx_outbox_order"},
     {"earlier_held", "idx_outbox_held"},
     {"held_run", "idx_outbox_held"},
+    {"leased_after", "idx_outbox_lease"},
     {"expired", "idx_outbox_lease"},
     {"published", "idx_outbox_published"},
     {"list_new", "idx_outbox_new"},

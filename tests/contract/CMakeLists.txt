@@ -30,6 +30,7 @@ waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohma
   rescan_test.cpp
   rollup_test.cpp
   scan_test.cpp
+  scheduled_test.cpp
   settle_test.cpp
   shares_test.cpp
   stats_test.cpp

@@ -164,6 +164,11 @@ class SteppingClock : public Contract {
     promise_of(event) = {length, passed_ + length, passed_ + length, lease};
   }
 
+  bool is_postponed(const std::string& number) {
+    const Event event = get(number);
+    return event.publish_status == Status::pending && event.next_retry_time;
+  }
+
   void step_clock() {
     constexpr std::array<Duration, 7> kErrors{0s, 20s, -20s, 9min, -9min, kTenYears, -kTenYears};
     const Timestamp to = kNow + passed_ + kErrors.at(static_cast<std::size_t>(random_() % kErrors.size()));
@@ -196,7 +201,9 @@ class SteppingClock : public Contract {
     }
     for (std::size_t at = 0; at < promises_.size(); ++at) {
       const Promise& one = promises_[at];
-      const bool blocked = at % 2 == 1 && !promises_[at - 1].done && !one.lease;
+      // A released event with a time also waits for a later one that is in progress.
+      const bool blocked = !one.lease && (at % 2 == 1 ? !promises_[at - 1].done
+                                                      : promises_[at + 1].lease && is_postponed(std::to_string(at)));
       CAPTURE(at, passed_.count(), one.lease, one.latest.count());
       REQUIRE((one.done || blocked || passed_ <= one.latest + 1s));
     }

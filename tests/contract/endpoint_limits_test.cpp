@@ -107,7 +107,7 @@ TEST_CASE_METHOD(LimitedEndpoints, "a claim's limit on retries does not hold bac
   CHECK(claimed(claim_request()) == Counts{{"sick", 4}, {"well", 3}});
 }
 
-TEST_CASE_METHOD(LimitedEndpoints, "a failure adds the given count to retry_count, and never lowers max_retry_count",
+TEST_CASE_METHOD(LimitedEndpoints, "a failure adds the given count to retry_count, and replaces max_retry_count",
                  "[settle]") {
   append_for("one", 1);
   const auto fail = [&](AttemptCharge charge, std::optional<Timestamp> again) {
@@ -119,7 +119,8 @@ TEST_CASE_METHOD(LimitedEndpoints, "a failure adds the given count to retry_coun
     CHECK(event.fail_reason == "no");
     return std::tuple(event.retry_count, event.max_retry_count, is_dead(event));
   };
-  CHECK(fail({0, 2}, now()) == std::tuple(0, 5, false));
+  CHECK(fail({0, 2}, now()) == std::tuple(0, 2, false));
+  CHECK(fail({0, 0}, now()) == std::tuple(0, 2, false));
   CHECK(fail({1, 40}, now()) == std::tuple(1, 40, false));
   CHECK(fail({39, 40}, std::nullopt) == std::tuple(40, 40, true));
 }

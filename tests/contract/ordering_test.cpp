@@ -107,16 +107,6 @@ TEST_CASE_METHOD(Ordered, "what ends a dead head lets the others go", "[ordering
   }
 }
 
-TEST_CASE_METHOD(Ordered, "a scheduled head holds its followers until its time", "[ordering]") {
-  NewEvent head = make_event("A1", "A");
-  head.next_retry_time = now() + 1min;
-  append(head);
-  add({"A2", "B1"});
-  CHECK(numbers() == Numbers{"B1"});
-  clock().advance(1min);
-  CHECK(numbers() == Numbers{"A1", "A2"});
-}
-
 TEST_CASE_METHOD(Ordered, "a released run goes again in its order", "[ordering]") {
   add({"A1", "A2", "A3"});
   const auto run = take();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "contract/contract_fixture.hpp"
 #include "support/manual_store.hpp"
@@ -37,6 +38,7 @@ struct Mistake {
   std::function<void(Page&)> in_page{};
   bool keeps_notes_in_connection{false};
   bool removes_nothing{false};
+  bool waits_behind_scheduled{false};
 };
 
 class MistakenStore final : public ForwardingRepository {
@@ -49,7 +51,9 @@ class MistakenStore final : public ForwardingRepository {
     return spoiled(inner_->append(spoiled(std::move(changed), mistake_.in_event)), mistake_.in_append_result);
   }
   ClaimResult claim(const ClaimRequest& request) override {
-    ClaimResult result = inner_->claim(spoiled(std::vector{request}, mistake_.in_claim).front());
+    ClaimRequest changed = spoiled(std::vector{request}, mistake_.in_claim).front();
+    if (mistake_.waits_behind_scheduled && request.ordering == Ordering::aggregate) leave_out_scheduled(changed);
+    ClaimResult result = inner_->claim(changed);
     result.events = spoiled(std::move(result.events), mistake_.in_claimed_event);
     return result;
   }
@@ -84,6 +88,13 @@ class MistakenStore final : public ForwardingRepository {
     if (spoil) std::for_each(values.begin(), values.end(), spoil);
     return values;
   }
+  /// Leaves out the aggregates that begin with an event which is scheduled for later.
+  void leave_out_scheduled(ClaimRequest& request) {
+    std::set<std::string> seen;
+    for (const Event& event : inner_->query({}, {1000, false, std::nullopt}))
+      if (seen.insert(event.aggregate_id).second && !holds_aggregate(event, inner_->now()))
+        request.partitions.bits &= ~(std::uint64_t{1} << Partitions::hash_of(event.aggregate_id) % Partitions::kCount);
+  }
   IEventRepository& notes() { return mistake_.keeps_notes_in_connection ? *own_notes_ : *inner_; }
 
   const Mistake& mistake_;
@@ -114,6 +125,7 @@ const std::map<std::string, Mistake> kMistakes{
           }}},
     {"ignores order", {.in_claim = [](ClaimRequest& request) { request.ordering = Ordering::none; }}},
     {"passes dead events", {.in_claim = [](ClaimRequest& request) { request.dead_head = DeadHead::skip; }}},
+    {"waits behind scheduled events", {.waits_behind_scheduled = true}},
     {"ignores routes", {.in_claim = [](ClaimRequest& request) { request.routes.clear(); }}},
     {"ignores the limits of routes", {.in_claim = ignore_limits}},
     {"claims no payload", {.in_claimed_event = [](Event& event) { event.event_payload = "{}"; }}},

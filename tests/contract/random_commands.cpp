@@ -39,7 +39,7 @@ NewEvent any_event() {
   if (number % 6 == 0) event.event_type = "ORDER_PAID";
   event.trace_id = "t" + std::to_string(number % 3);
   if (one_in(10)) event.event_payload = "[1]";
-  event.max_retry_count = any_of({5, 1, 0, 2});
+  event.max_retry_count = any_of({kDefaultAttempts, 1, 0, 2});
   return event;
 }
 
@@ -161,7 +161,8 @@ void show_filter(std::ostream& out, const EventFilter& filter) {
 struct Append final : RandomCommand {
   struct Choice {
     NewEvent event{any_event()};
-    Offset due{one_in(3) ? any_offset() : std::nullopt};
+    // From 6s on, the event is scheduled, unless its creation is dated ahead.
+    Offset due{one_in(3) ? any_of<Offset>({6s, 10s, 1min, 1h, 5s, 1s, 0s, -1s}) : std::nullopt};
     Offset created{one_in(3) ? any_of<Offset>({-24h, -25h, -72h, 720h}) : std::nullopt};
   };
   std::size_t connection{any_connection()};

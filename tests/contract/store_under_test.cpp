@@ -94,7 +94,9 @@ class SqliteTestDatabase : public TestDatabase {
     creating.mode = OpenMode::create;
     if (options_.table) SQLite::Database(creating.path, SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE).exec(table_sql);
     (void)open_sqlite(creating);
-    SQLite::Database(creating.path, SQLite::OPEN_READWRITE).exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    // The cases give their own settings, which the rules of a new store would override. A server's has none either.
+    SQLite::Database(creating.path, SQLite::OPEN_READWRITE)
+        .exec("DELETE FROM waybill_note WHERE name LIKE 'rules%'; PRAGMA wal_checkpoint(TRUNCATE)");
     std::error_code was_there;
     std::filesystem::create_hard_link(creating.path, file, was_there);
     return file;

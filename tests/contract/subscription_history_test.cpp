@@ -88,7 +88,9 @@ class SubscriptionHistory {
       NewEvent event = make_event("e" + std::to_string(events_.size()), std::to_string(chance_.between(1, 4)));
       event.topic = chance_.permille(500) ? "a" : "b";
       event.max_retry_count = 2;
-      if (chance_.permille(80)) event.next_retry_time = database_->clock().now() + 20s;
+      event.create_time = database_->clock().now();
+      if (chance_.permille(200))
+        event.next_retry_time = *event.create_time + chance_.one_of<Duration>({kShortestSchedule, 6s, 20s});
       REQUIRE(store_->append({&event, 1}).size() == 1);
       for (auto& [name, account] : accounts_)
         if (glob_match(account.topic, *event.topic)) account.owed.push_back(events_.size());
@@ -152,7 +154,10 @@ class SubscriptionHistory {
     REQUIRE_FALSE(account.recorded.contains(event.event_no));
     REQUIRE(events_[*place].next_retry_time <= database_->clock().now());
     const auto is_overtaken = [&](std::size_t at) {
-      return same_aggregate(events_[at], event) && !account.arrived.contains(events_[at].event_no);
+      const NewEvent& earlier = events_[at];
+      const Timestamp claimed = delivering_->deliveries.front().second;
+      return same_aggregate(earlier, event) && !account.arrived.contains(earlier.event_no) &&
+             earlier.next_retry_time <= std::max(*earlier.create_time + kShortestSchedule, claimed);
     };
     REQUIRE_FALSE((account.ordered && std::any_of(account.owed.begin(), place, is_overtaken)));
     if (account.mood == Mood::down) return Outcome::unavailable("down");

@@ -14,7 +14,7 @@ Subscription with_max_age(Duration age) {
 
 TEST_CASE_METHOD(Subscribed, "a cancelled delayed event blocks its aggregate no longer", "[built-in]") {
   subscribe(subscription_named("one"));
-  append_delayed("reminder", "a", 720h);
+  append_delayed("reminder", "a", kShortestSchedule);
   append_to("a", {"paid"});
   drain();
   REQUIRE(subscribers["one"].offered.empty());

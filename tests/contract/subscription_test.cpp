@@ -157,13 +157,18 @@ TEST_CASE_METHOD(Subscribed, "the number of claims grows only linearly when all 
   one.dead_head = DeadHead::skip;
   one.attempts = 2;
   subscribe(one);
-  subscribers["refusing"].answer = [](const Event&) { return Outcome::retry("HTTP 500"); };
+  subscribers["refusing"].answer = [](const Event& event) {
+    return event.aggregate_id == "a" ? Outcome::retry("HTTP 500") : Outcome::delivered();
+  };
   constexpr std::size_t kEvents = 60;
   for (std::size_t at = 0; at < kEvents; ++at) append(make_event("a" + std::to_string(at), "a"));
   std::size_t claimed = 0;
-  for (std::size_t round = 0; round <= kEvents; ++round, wait(1min)) claimed += drain().claimed;
+  for (std::size_t round = 0; round <= kEvents; ++round, wait(1min)) {
+    append(make_event("good" + std::to_string(round)));  // A destination that takes nothing costs no attempts.
+    claimed += drain().claimed;
+  }
   CHECK(stats_of("refusing").dead == kEvents);
-  CHECK(claimed <= 6 * kEvents);
+  CHECK(claimed <= 7 * kEvents);
 }
 
 TEST_CASE_METHOD(Subscribed, "a down or paused subscription uses up no attempts, and gets all its events afterwards",
@@ -197,14 +202,13 @@ TEST_CASE_METHOD(Subscribed, "subscriptions wait for a scheduled event, and neve
     event.next_retry_time = now() + 1h;
     append(event);
   }
-  append_to("later", {"follower"});
   drain();
   CHECK(subscribers["one"].offered.empty());
   CHECK(delivery("later", "one").next_try == now() + 1h);
   REQUIRE(cancel_event("never") == 1);
   wait(1h);
   drain();
-  CHECK(subscribers["one"].offered == Numbers{"later", "follower"});
+  CHECK(subscribers["one"].offered == Numbers{"later"});
   CHECK(delivery("never", "one").state == DeliveryIs::cancelled);
 }
 

@@ -260,7 +260,7 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not ke
     event.aggregate_id = "x";
     event.event_payload = '"' + std::string(410'000, 'x') + '"';
   }
-  events.front().next_retry_time = now() + 1h;
+  events.front().next_retry_time = now() + kShortestSchedule;
   for (const NewEvent& event : events) append(event);
   append({"free"});
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"free"});

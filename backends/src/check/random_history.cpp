@@ -124,7 +124,9 @@ class HistoryDrawer {
     }
     if (one_in(12)) text += ", payload " + (event.event_payload = one_in(4) ? "{" : "[1]");
     if (one_in(3)) text += ", attempts " + std::to_string(event.max_retry_count = any_of({0, 1, 2}));
-    if (one_in(4)) text += ", due at " + time_text(event.next_retry_time = any_time());
+    if (one_in(3))  // From 6s on, it is scheduled.
+      text += ", due at " + time_text(event.next_retry_time = reference_.clock->now() +
+                                                              any_of<Duration>({-1s, 0s, 1s, 5s, 6s, 6s, 30s, 1min}));
     if (one_in(8)) text += ", created at " + time_text(event.create_time = reference_.clock->now() - 25h);
     // These ids do not rise with the time, and the last number has that of the first.
     if (has_own_ids_) text += ", id " + std::to_string(event.id.emplace(number * 7 % (kEventNumbers - 1) + 1));
@@ -218,8 +220,8 @@ class HistoryDrawer {
     one.reason = "it went wrong";
     if ((one.cancel_if_dead = one_in(4))) item.text += ", cancel it if it is dead";
     if (one.command == Command::fail && one.next_retry_time && one_in(3)) {
-      one.charge = {any_of({0, 1}), 40};
-      item.text += ", at the cost of " + std::to_string(one.charge->attempts) + " of 40 attempts";
+      one.charge = {any_of({0, 1}), 30};
+      item.text += ", at the cost of " + std::to_string(one.charge->attempts) + " of 30 attempts";
     }
     return item;
   }
