@@ -193,7 +193,7 @@ class AsTheyAre(OnReference):
         self.sql.each(*self.waybill("init", "--print-sql").stdout.strip().split(";\n\n"))
         (event,) = self.drain()
         self.assert_recent(event["create_time"])
-        self.assertEqual(self.complaints(), {})
+        self.assertEqual(list(self.complaints()), ["order-index"])
         self.assertEqual(self.waybill("init", "--dry-run").stdout, "")
         self.assertEqual(self.definition(self.table), before)
 
