@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <stdexcept>
+#include <tuple>
 
 namespace waybill::test {
 namespace {
@@ -88,11 +89,12 @@ std::vector<std::string> order_breaks(const std::vector<Delivery>& deliveries) {
   return breaks;
 }
 
-std::vector<std::string> repeats_within_a_claim(const std::vector<Delivery>& deliveries) {
-  std::set<std::pair<std::int64_t, std::int32_t>> claims;
+std::vector<std::string> repeats_within_a_claim(const std::vector<Delivery>& deliveries, bool is_write_once) {
+  std::set<std::tuple<std::int64_t, std::int32_t, std::string>> claims;
   std::vector<std::string> repeats;
   for (const Delivery& delivery : deliveries)
-    if (!claims.emplace(delivery.id, delivery.version).second) repeats.push_back(describe(delivery));
+    if (!claims.emplace(delivery.id, delivery.version, is_write_once ? delivery.claimed_at : "").second)
+      repeats.push_back(describe(delivery));
   return repeats;
 }
 
@@ -111,12 +113,13 @@ std::vector<std::string> differences(const std::vector<Delivery>& deliveries,
 }
 
 std::vector<Delivery> unrecorded(const std::vector<Delivery>& deliveries) {
-  std::map<std::int64_t, std::int32_t> last_claim;
+  const auto claim_of = [](const Delivery& one) { return std::pair{one.version, one.claimed_at}; };
+  std::map<std::int64_t, std::pair<std::int32_t, std::string>> last_claim;
   for (const Delivery& delivery : deliveries)
-    last_claim[delivery.id] = std::max(last_claim[delivery.id], delivery.version);
+    last_claim[delivery.id] = std::max(last_claim[delivery.id], claim_of(delivery));
   std::vector<Delivery> found;
   std::copy_if(deliveries.begin(), deliveries.end(), std::back_inserter(found),
-               [&](const Delivery& delivery) { return delivery.version < last_claim[delivery.id]; });
+               [&](const Delivery& delivery) { return claim_of(delivery) < last_claim[delivery.id]; });
   return found;
 }
 

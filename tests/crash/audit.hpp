@@ -41,8 +41,10 @@ struct Output {
 /// are delivered at some time) had not been delivered before. One line of text each.
 [[nodiscard]] std::vector<std::string> order_breaks(const std::vector<Delivery>& deliveries);
 
-/// One event delivered twice within one claim. One line of text each.
-[[nodiscard]] std::vector<std::string> repeats_within_a_claim(const std::vector<Delivery>& deliveries);
+/// One event delivered twice within one claim. One line of text each. With write-once, a claim that was never written
+/// leaves its version to the next, so only their times tell them apart.
+[[nodiscard]] std::vector<std::string> repeats_within_a_claim(const std::vector<Delivery>& deliveries,
+                                                              bool is_write_once);
 
 /// The payloads that are not those of the input (event number -> line of `put`), and events nobody put.
 [[nodiscard]] std::vector<std::string> differences(const std::vector<Delivery>& deliveries,

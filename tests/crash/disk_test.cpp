@@ -53,7 +53,7 @@ TEST_CASE("put on a full disk says from which line to go on, and from there it g
   CHECK(rest.at("duplicates") == 0);
   const Json all = Json::parse(site.run({"put", "--json"}, to_lines(events)));
   CHECK(all.at("duplicates") == kEvents);
-  const Output output = read_output(site.drain("relay", {"--order", "aggregate"}));
+  const Output output = read_output(site.drain("relay"));
   CHECK(output.deliveries.size() == kEvents);
   CHECK(numbers_of(output.deliveries).size() == kEvents);
   CHECK(order_breaks(output.deliveries).empty());
@@ -68,7 +68,7 @@ TEST_CASE("a relay on a full disk goes on, or without a reserve waits for room, 
   constexpr std::size_t kEvents = 2000;
   site.run({"put", "--batch", "500"}, to_lines(input_events(kEvents, 50, 300)));
   fill(disk->path() / "filler", 600U << 10);  // a few batches go through before the log of changes finds no room
-  Process relay{site.relay("relay", {"--batch", "50", "--order", "aggregate", "--poll", "50ms"})};
+  Process relay{site.relay("relay", {"--batch", "50", "--poll", "50ms"})};
   const auto complains = [&] {
     return read_file(site.errors_of("relay")).find("no room on the disk") != std::string::npos;
   };

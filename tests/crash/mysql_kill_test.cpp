@@ -18,7 +18,7 @@
 namespace waybill::test {
 namespace {
 
-constexpr bool kFullIndexes = true;  // as `waybill init` makes them
+constexpr bool kFullIndexes = false;  // as `waybill init` makes them
 
 MortalServer mortal(PrivateServer& server) {
   return {[&server] { server.kill(); }, [&server] { server.start(); }};
@@ -91,7 +91,8 @@ TEST_CASE("MySQL: kills without order lose nothing, and the books balance", "[sl
     const MysqlDatabase database(server, kFullIndexes);
     Site site{StoreUrl{database.url()}};
     run_turmoil("kills without order on " + server.name,
-                {.order = "none", .rounds = test_rounds(12), .on_server = true}, site);
+                {.setup = TurmoilPlan::Setup::claims_without_order, .rounds = test_rounds(12), .on_server = true},
+                site);
   }
 }
 
@@ -101,7 +102,7 @@ TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order"
     const MysqlDatabase database(server, kFullIndexes);
     Site site{StoreUrl{database.url()}};
     run_turmoil("kills with order by aggregate on " + server.name,
-                {.order = "aggregate",
+                {.setup = TurmoilPlan::Setup::claims,
                  .rounds = test_rounds(12),
                  .shared_output = true,
                  .freeze_percent = 25,
@@ -114,8 +115,7 @@ TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch
           "[slow]") {
   constexpr std::size_t kEvents = 2000;
   constexpr std::size_t kBatch = 20;
-  const Words words{"--write-once", "--order", "aggregate",  "--batch", std::to_string(kBatch),
-                    "--lease",      "2s",      "--recovery", "200ms"};
+  const Words words{"--write-once", "--batch", std::to_string(kBatch), "--lease", "2s", "--recovery", "200ms"};
   for (const MysqlServer& server : mysql_servers()) {
     INFO(server.name);
     const MysqlDatabase database(server, kFullIndexes);
@@ -149,8 +149,7 @@ TEST_CASE("MySQL: the server is killed, too, and everybody goes on when it is ba
     PrivateServer server(kind);
     Site site{StoreUrl{url_of(server.new_database(false))}};
     run_turmoil("kills of the server " + kind,
-                {.order = "aggregate",
-                 .rounds = test_rounds(12),
+                {.rounds = test_rounds(12),
                  .shared_output = true,
                  .freeze_percent = 25,
                  .on_server = true,

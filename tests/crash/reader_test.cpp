@@ -16,7 +16,7 @@ TEST_CASE("a relay whose reader dies says so and ends, and the next one delivers
   constexpr std::size_t kBatch = 25;
   site.run({"put"}, to_lines(input_events(kEvents, 20, 600)));
   Pipe pipe{4096};
-  ProcessOptions options = site.relay("first", {"--batch", std::to_string(kBatch), "--order", "aggregate"});
+  ProcessOptions options = site.relay("first", {"--batch", std::to_string(kBatch)});
   options.output_fd = pipe.writer();
   Process relay{options};
   pipe.close_writer();
@@ -37,7 +37,7 @@ TEST_CASE("a relay whose reader dies says so and ends, and the next one delivers
   for (const auto& event : site.list()) CHECK(event.at("retry_count") == 0);
 
   const Output first = read_output(received);
-  const Output second = read_output(site.drain("second", {"--order", "aggregate"}));
+  const Output second = read_output(site.drain("second"));
   CHECK(second.deliveries.size() == books.pending);
   CHECK(count_repeats(second.deliveries) == 0);
   // Lost with its reader is what the pipe itself held and what was read of the last line; nothing can know that.

@@ -25,7 +25,7 @@ constexpr std::size_t kBigPayload = 20000;
 
 Words timing(Words more) {
   const std::string lease = std::to_string(brief_patience().count()) + "s";
-  Words words{"--lease", lease, "--recovery", "200ms", "--batch", std::to_string(kHeld), "--order", "aggregate"};
+  Words words{"--lease", lease, "--recovery", "200ms", "--batch", std::to_string(kHeld)};
   words.insert(words.end(), more.begin(), more.end());
   return words;
 }
@@ -123,8 +123,7 @@ TEST_CASE("a relay that stood still for longer than its lease records nothing") 
 
   // The heir stands in its own delivery while the stale one wakes up.
   Pipe heir_pipe;
-  ProcessOptions options =
-      site.relay("heir", {"--lease", "3h", "--recovery", "200ms", "--poll", "50ms", "--order", "aggregate"});
+  ProcessOptions options = site.relay("heir", {"--lease", "3h", "--recovery", "200ms", "--poll", "50ms"});
   options.output_fd = heir_pipe.writer();
   Process heir{options};
   heir_pipe.close_writer();

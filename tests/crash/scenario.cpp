@@ -9,6 +9,7 @@ namespace waybill::test {
 void run_turmoil(const std::string& name, const TurmoilPlan& plan, Site& site, MortalServer server) {
   Chance chance{name};
   INFO("repeat with WAYBILL_TEST_SEED=" << chance.seed());
+  if (plan.setup != TurmoilPlan::Setup::defaults) site.run({"rules", "preset="});
   Turmoil turmoil{plan, chance, site, std::move(server)};
   turmoil.run_rounds();
   turmoil.settle_down();
@@ -20,8 +21,8 @@ std::map<std::string, std::size_t> deliver_each_once(const Site& site) {
   const std::vector<std::string> names{"left", "right"};
   std::vector<std::unique_ptr<Process>> relays;
   for (const std::string& name : names)
-    relays.push_back(std::make_unique<Process>(
-        site.relay(name, {"--order", "aggregate", "--batch", "10", "--poll", "50ms", "--workers", "2"})));
+    relays.push_back(
+        std::make_unique<Process>(site.relay(name, {"--batch", "10", "--poll", "50ms", "--workers", "2"})));
   // Otherwise one may deliver everything before the other has started, or listens for SIGTERM.
   const auto listed = [&] { return nlohmann::json::parse(site.run({"who", "--json"})).at("relays").size(); };
   REQUIRE(eventually([&] { return listed() == names.size(); }));

@@ -26,6 +26,9 @@ TEST_CASE("a busy relay that is told to stop ends well, and nothing is delivered
   Chance chance{"stops of a busy relay"};
   INFO("repeat with WAYBILL_TEST_SEED=" << chance.seed());
   const Site site;
+  const bool is_older_store = GENERATE(false, true);  // It has no rule that would keep the order against a flag.
+  CAPTURE(is_older_store);
+  if (is_older_store) site.run({"rules", "preset="});
   constexpr std::size_t kEvents = 5000;
   site.run({"put", "--batch", "500"}, to_lines(input_events(kEvents, 100)));
   std::vector<Delivery> all;
@@ -39,8 +42,9 @@ TEST_CASE("a busy relay that is told to stop ends well, and nothing is delivered
     CAPTURE(round, signal);
     const std::string name = "relay-" + std::to_string(round);
     Pipe pipe;  // Into a file, the relay could deliver all events while the test is held up.
-    ProcessOptions options = site.relay(name, {"--batch", "20", "--order", round % 3 == 0 ? "aggregate" : "none",
-                                               "--workers", std::to_string(chance.between(1, 3))});
+    ProcessOptions options =
+        site.relay(name, {"--batch", "20", "--order", is_older_store && round % 3 != 0 ? "none" : "aggregate",
+                          "--workers", std::to_string(chance.between(1, 3))});
     options.output_fd = pipe.writer();
     Process relay{options};
     pipe.close_writer();
@@ -78,8 +82,8 @@ TEST_CASE("a reader that stands still does not keep a relay beyond its shutdown 
   site.run({"put"}, to_lines(input_events(kEvents, 10, 2000)));
   Pipe pipe;
   // Without the signal the delivery would go on for two thirds of the lease: far longer than the test waits.
-  ProcessOptions options = site.relay("slow", {"--batch", std::to_string(kBatch), "--lease", "3h", "--order",
-                                               "aggregate", "--shutdown-deadline", "1s"});
+  ProcessOptions options =
+      site.relay("slow", {"--batch", std::to_string(kBatch), "--lease", "3h", "--shutdown-deadline", "1s"});
   options.output_fd = pipe.writer();
   Process relay{options};
   pipe.close_writer();
@@ -93,7 +97,7 @@ TEST_CASE("a reader that stands still does not keep a relay beyond its shutdown 
 
   const Output first = read_output(pipe.read_rest());
   CHECK(first.deliveries.size() < kBatch);
-  const Output second = read_output(site.drain("rest", {"--order", "aggregate"}));
+  const Output second = read_output(site.drain("rest"));
   CHECK(second.deliveries.size() == kEvents);
   CHECK(numbers_of(second.deliveries).size() == kEvents);
   CHECK(order_breaks(second.deliveries).empty());

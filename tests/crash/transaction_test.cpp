@@ -58,7 +58,7 @@ TEST_CASE("a program killed within its transaction leaves orders and events in s
   Chance chance{"a killed program"};
   INFO("repeat with WAYBILL_TEST_SEED=" << chance.seed());
   const Site site;
-  Process relay{site.relay("relay", {"--batch", "20", "--poll", "50ms", "--order", "aggregate"})};
+  Process relay{site.relay("relay", {"--batch", "20", "--poll", "50ms"})};
   Numbers acknowledged;
   Numbers before;
   for (int round = 1; round <= 30; ++round) {

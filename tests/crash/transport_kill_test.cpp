@@ -73,8 +73,8 @@ void kill_in_the_middle(const Site& site, const std::function<ProcessOptions(con
 
 std::function<ProcessOptions(const std::string&)> relay_to(const Site& site, const std::string& url) {
   return [&site, url](const std::string& name) {
-    ProcessOptions options = site.verb({"relay", "--to", url, "--owner", name, "--order", "aggregate", "--batch",
-                                        std::to_string(kPerClaim), "--lease", "1s", "--recovery", "200ms"});
+    ProcessOptions options = site.verb({"relay", "--to", url, "--owner", name, "--batch", std::to_string(kPerClaim),
+                                        "--lease", "1s", "--recovery", "200ms"});
     options.errors = site.errors_of(name);
     return options;
   };

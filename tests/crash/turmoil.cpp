@@ -25,6 +25,8 @@ constexpr std::size_t kRelayBatch = 10;
 constexpr int kAggregates = 15;
 constexpr milliseconds kTurmoilLease{1000};
 
+bool is_ordered(const TurmoilPlan& plan) { return plan.setup != TurmoilPlan::Setup::claims_without_order; }
+
 std::uintmax_t size_of(const std::filesystem::path& path) {
   std::error_code ignored;
   const std::uintmax_t size = std::filesystem::file_size(path, ignored);
@@ -35,7 +37,8 @@ std::uintmax_t size_of(const std::filesystem::path& path) {
 /// time, so only the number of those that the worker delivered later tells.
 bool is_of_last_batch(const Delivery& lost, const std::vector<Delivery>& deliveries, bool on_server) {
   std::size_t later = 0;
-  for (auto one = deliveries.rbegin(); one->id != lost.id || one->version != lost.version; ++one) {
+  for (auto one = deliveries.rbegin();
+       one->id != lost.id || one->version != lost.version || one->claimed_at != lost.claimed_at; ++one) {
     if (one->owner != lost.owner) continue;
     if (!on_server && one->claimed_at > lost.claimed_at) return false;
     ++later;
@@ -97,9 +100,10 @@ void Turmoil::start(Relay& relay) {
   life.owner = "relay-" + std::to_string(lives_.size());
   life.servers_killed = counts_.servers_killed;
   life.workers = chance_.percent(30) ? 2 : 1;
-  ProcessOptions options = site_.relay(
-      life.owner, {"--order", plan_.order, "--batch", std::to_string(kRelayBatch), "--lease", "1s", "--recovery",
-                   "200ms", "--poll", "50ms", "--workers", std::to_string(life.workers), "--log-level", "debug"});
+  ProcessOptions options =
+      site_.relay(life.owner, {"--order", is_ordered(plan_) ? "aggregate" : "none", "--batch",
+                               std::to_string(kRelayBatch), "--lease", "1s", "--recovery", "200ms", "--poll", "50ms",
+                               "--workers", std::to_string(life.workers), "--log-level", "debug"});
   if (plan_.shared_output) options.output_fd = shared_fd_;
   relay.process = std::make_unique<Process>(options);
   relay.frozen_until.reset();
@@ -200,12 +204,14 @@ void Turmoil::strike_server() {
   }
 }
 
-/// True when the server died before the relay had opened its stores: that ends a relay, and is all it says.
+/// True when the server died before the relay had opened its stores: that ends a relay, and is all it says, but for a
+/// line about its batch, which is not that of the store's rule.
 bool Turmoil::never_began(Relay& relay) {
   const Life& life = lives_[relay.life];
-  return life.servers_killed < counts_.servers_killed && relay.process->poll() &&
-         relay.process->poll()->exit_code == 1 &&
-         read_file(site_.errors_of(life.owner)).rfind("waybill relay: ", 0) == 0;
+  if (life.servers_killed == counts_.servers_killed || !relay.process->poll()) return false;
+  std::string said = read_file(site_.errors_of(life.owner));
+  if (said.find("goes by its own batch") < said.find('\n')) said.erase(0, said.find('\n') + 1);
+  return relay.process->poll()->exit_code == 1 && said.starts_with("waybill relay: ");
 }
 
 /// Any moment, or the one that hurts most: right after something was delivered, before that is recorded.
@@ -305,8 +311,8 @@ void Turmoil::settle_down() {
 void Turmoil::audit() {
   const std::vector<Delivery> deliveries = read_outputs();
   CHECK(differences(deliveries, input_) == std::vector<std::string>{});
-  CHECK(repeats_within_a_claim(deliveries) == std::vector<std::string>{});
-  if (plan_.order == "aggregate") CHECK(order_breaks(deliveries) == std::vector<std::string>{});
+  CHECK(repeats_within_a_claim(deliveries, plan_.setup == TurmoilPlan::Setup::defaults) == std::vector<std::string>{});
+  if (is_ordered(plan_)) CHECK(order_breaks(deliveries) == std::vector<std::string>{});
   audit_puts(deliveries);
   audit_repeats(deliveries);
   audit_books(numbers_of(deliveries).size());

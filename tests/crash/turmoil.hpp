@@ -20,7 +20,10 @@
 namespace waybill::test {
 
 struct TurmoilPlan {
-  std::string order{"none"};
+  /// By default the store is new, so relays keep the order and write each row once. Without rules they claim rows.
+  enum class Setup { defaults, claims, claims_without_order };
+
+  Setup setup{Setup::defaults};
   int rounds{60};             ///< each ends with a fault
   bool shared_output{false};  ///< all relays append to one file, which then has the one true order of deliveries
   int freeze_percent{0};      ///< share of the faults that stop a relay for longer than its lease instead of killing it
