@@ -75,8 +75,9 @@ TEST_CASE_METHOD(Commands, "no command says the password of its URL, whether it 
     check(words, url_of(fresh, "password_file=another"), is_doctor ? 3 : 2);
   }
   for (const char* verb : {"init", "put", "stats", "list", "check", "doctor"}) {
-    check({verb}, url, 0);
-    check({verb, "--json"}, url, 0);
+    const int status = std::string_view(verb) == "check" ? 1 : 0;  // It warns of an event without a relay.
+    check({verb}, url, status);
+    check({verb, "--json"}, url, status);
   }
   check(relay, url, 0);
 }

@@ -56,7 +56,7 @@ class Patient : public OnPrivateServers {
     process.program = WAYBILL_COMMAND;
     process.arguments = {verb, "--store",
                          "mysql://" + options.user + ":" + options.password +
-                             "@127.0.0.1:" + std::to_string(options.port) + "/" + options.database + "?indexes=lean"};
+                             "@127.0.0.1:" + std::to_string(options.port) + "/" + options.database};
     return run_process(process, {}, folder_.path());
   }
 

@@ -149,6 +149,7 @@ TEST_CASE_METHOD(OnPrivateServers, "init converts a table that the seed's own st
   INFO("with the seed's indexes: " << with_indexes);
   const MysqlOptions fresh = [&] {
     MysqlOptions made = server.new_database(false);
+    made.text_payload = false;  // The conversion leaves the type of the payload as it is.
     (void)open_mysql(creating(made));
     return made;
   }();
@@ -194,7 +195,7 @@ TEST_CASE_METHOD(OnPrivateServers, "init brings tables of the version before up 
   MysqlOptions fresh = server.new_database(false);
   fresh.full_indexes = GENERATE(true, false);
   (void)open_mysql(creating(fresh));
-  const bool has_index = GENERATE(true, false);  // of the seed's set, which init made with indexes=full
+  const bool has_index = GENERATE(true, false);  // of the seed's set, which init makes with indexes=full
   options = fresh;
   for (const char* undo : {"DROP TABLE biz_event_stat", "DROP TABLE waybill_stat_day",
                            "ALTER TABLE biz_outbox_event_archive DROP KEY idx_archive_create_time",

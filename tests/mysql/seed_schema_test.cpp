@@ -17,11 +17,14 @@ struct Difference {
 };
 
 /// All there are, but for the comments, the hidden column, and for columns that compare byte by byte.
-constexpr std::array<Difference, 6> kDifferences{{
+constexpr std::array<Difference, 9> kDifferences{{
     {"id BIGINT UNSIGNED NOT NULL", "id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT"},  // an INSERT may leave it out
     {"DATETIME", "DATETIME(6)"},                                                    // times have microseconds,
     {"ON UPDATE CURRENT_TIMESTAMP", "ON UPDATE CURRENT_TIMESTAMP(6)"},
     {"DEFAULT CURRENT_TIMESTAMP", "DEFAULT (UTC_TIMESTAMP(6))"},  // and are UTC whatever the session's zone is
+    {" JSON ", " LONGTEXT "},                                     // keeps a payload's bytes
+    {"DEFAULT 5 ", "DEFAULT 40 "},                                // stands for "not set"
+    {"DEFAULT 3 ", "DEFAULT 40 "},
     {"(aggregate_type, aggregate_id)", "(aggregate_type, aggregate_id, publish_status)"},  // finds the head of one
     {"ADD KEY idx_topic_create_time",  // counts all that is not deleted
      "ADD KEY idx_deleted_create_time (deleted, create_time), ADD KEY idx_topic_create_time"},

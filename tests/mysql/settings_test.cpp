@@ -172,11 +172,16 @@ TEST_CASE_METHOD(OnSharedServers, "an UPDATE from a session in a western time zo
   CHECK(store->purge(store->now() + 1min, 10) == 2);
 }
 
-TEST_CASE_METHOD(OnSharedServers, "a warning is logged once if, and only if, the server rounds a number in a payload",
+TEST_CASE_METHOD(OnPrivateServers, "a warning is logged once if, and only if, the server rounds a number in a payload",
                  "[settings]") {
   int warnings = 0;
   const LogSink count = [&](LogLevel, std::string_view) { ++warnings; };
-  PlainClient program(database.options());
+  options = server.new_database(false);
+  options.mode = OpenMode::create;
+  options.text_payload = false;  // The default column keeps every digit.
+  (void)open();
+  options.mode = OpenMode::read_write;
+  PlainClient program(options);
   const std::uint64_t seed = test_seed();
   INFO("seed " << seed);
   std::mt19937_64 random(seed);
@@ -196,14 +201,13 @@ TEST_CASE_METHOD(OnSharedServers, "a warning is logged once if, and only if, the
     program.run("ROLLBACK");
     CHECK(warnings == (kept ? 0 : 1));
   }
-  MysqlOptions options = database.options();
   options.log = count;
   const auto store = open_mysql(options);
   event.event_payload = "[0.12345678901234567890123]";
   warnings = 0;
   CHECK(append(*store, event) == AppendStatus::inserted);
   CHECK(append(*store, event) == AppendStatus::duplicate);
-  const bool rounds = server().name != "mariadb";
+  const bool rounds = !server.is_mariadb();
   CHECK(warnings == (rounds ? 1 : 0));
   CHECK((diagnosed(options, "payload").detail.find("payload=text") != std::string::npos) == rounds);
 }

@@ -35,6 +35,7 @@ class Tour : protected OnPrivateServers {
     (void)fail_many(*store, "many", 250);
     pass_by_a_missing_row(*store);
     (void)store->attempts(fail_many(*store, "more", 1).front().token.id);
+    pass_many_scheduled_events(*store);
   }
 
   void use_subscriptions() {
@@ -194,6 +195,20 @@ class Tour : protected OnPrivateServers {
  private:
   static void pass_by_a_missing_row(IEventRepository& store) {
     (void)settle(store, {.token = {1'000'000, 1, "nobody"}, .next_retry_time = {}, .reason = {}, .skip_locked = true});
+  }
+
+  void pass_many_scheduled_events(IEventRepository& store) {
+    std::vector<NewEvent> events;
+    for (int number = 0; number < 1000; ++number) {
+      events.push_back(make_event("reminder " + std::to_string(number)));
+      events.back().aggregate_id = "busy";
+      events.back().next_retry_time = clock->now() + 24h;
+    }
+    events.back().next_retry_time.reset();
+    (void)store.append(events);
+    ClaimRequest request = claim_request();
+    request.ordering = Ordering::aggregate;
+    for (int round = 0; round < 2; ++round) (void)store.claim(request);
   }
 
   void release_what_was_tried(IEventRepository& store) {
