@@ -10,13 +10,18 @@
 
 namespace waybill::simulation {
 
+/// A due time so close to the event's creation is just its writer's "now".
+[[nodiscard]] inline bool is_schedule(Timestamp created, std::optional<Timestamp> due) {
+  return due && *due > created + std::chrono::seconds{5};
+}
+
 /// One accepted event.
 struct Account {
   NewEvent given;
   std::int64_t id{0};
   Status status{Status::pending};
   int failures{0};
-  int most_failures{0};  ///< It is `max_retry_count`, which a preset's policy may raise.
+  int most_failures{0};  ///< It is `max_retry_count`, which the retry policy may replace.
   int claims{0};
   std::optional<Timestamp> due;
   std::string holder;
@@ -30,6 +35,8 @@ struct Account {
   bool archived{false};
   bool reached{false};  ///< its destination has had it
   bool excused{false};  ///< later ones of its aggregate did not have to wait for it at some time
+  std::int64_t passed_by{
+      0};  ///< The last event of its aggregate that was taken while this one was scheduled for later.
 
   // The rest is for write-once, where the row does not tell who has an event or whether it was delivered.
   bool acknowledged{false};     ///< Its destination has told a relay that it is delivered.
@@ -39,6 +46,9 @@ struct Account {
   [[nodiscard]] bool dead() const { return status == Status::failed && (failures >= most_failures || !due); }
   [[nodiscard]] bool settled() const { return status == Status::succeeded || status == Status::cancelled; }
   [[nodiscard]] bool waiting() const { return status == Status::pending || (status == Status::failed && !dead()); }
+  [[nodiscard]] bool scheduled() const { return status == Status::pending && claims == 0 && is_schedule(created, due); }
+  /// Returns whether later events of its aggregate need not wait for it yet.
+  [[nodiscard]] bool steps_aside(Timestamp now) const { return scheduled() && *due > now; }
 };
 
 class Accounts {
@@ -96,6 +106,8 @@ class Accounts {
     }
     return nullptr;
   }
+  /// Returns the events of its aggregate that others may still have to wait for.
+  [[nodiscard]] const Index& beside(const Account& account) const { return aggregates_.at(account.given.aggregate_id); }
   /// By id.
   [[nodiscard]] std::map<std::int64_t, Account>& all() noexcept { return by_id_; }
   [[nodiscard]] const std::map<std::int64_t, Account>& all() const noexcept { return by_id_; }

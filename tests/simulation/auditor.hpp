@@ -67,7 +67,9 @@ class Auditor {
   // What passed between a relay and its write-once connection. Others act during a call, so its beginning counts.
   /// Returns the next of the numbers that order all moments of a history.
   [[nodiscard]] std::uint64_t moment() { return ++moments_; }
-  void handed_out(const ClaimRequest& request, const ClaimResult& result, const Caller& caller, std::uint64_t begun);
+  /// `earliest` is the lowest reading of the caller's clock during the call.
+  void handed_out(const ClaimRequest& request, const ClaimResult& result, const Caller& caller, std::uint64_t begun,
+                  Timestamp earliest);
   void handing_back(std::span<const Settlement> settlements, Timestamp now);
   void handed_back(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
   /// A heartbeat was answered.
@@ -86,8 +88,10 @@ class Auditor {
   [[nodiscard]] std::size_t accepted() const noexcept { return accounts_.opened(); }
   /// Returns nullptr for an event that has left the store.
   [[nodiscard]] const Account* account(std::int64_t id) const { return accounts_.find(id); }
-  /// Returns whether the event's row waits for an earlier one of its aggregate.
-  [[nodiscard]] bool is_behind(const Account& account) const { return is_blocked(account, {}); }
+  /// Returns whether the event's row waits for another one of its aggregate.
+  [[nodiscard]] bool is_behind(const Account& account, Timestamp now) const {
+    return is_blocked(account, {}, now) || is_overtaken(account);
+  }
   [[nodiscard]] bool was_cancelled(std::int64_t id) const { return cancelled_.contains(id); }
   /// For a reader: ids differ from store to store.
   [[nodiscard]] std::string name_of(std::int64_t id) const;
@@ -120,18 +124,21 @@ class Auditor {
   [[nodiscard]] bool is_sound_since(const Caller& caller, std::uint64_t moment) const;
   void check_holds_partitions(const ClaimResult& result, const Caller& caller) const;
   void check_handed_out(const Account& account, const std::set<std::int64_t>& taken, const Caller& caller,
-                        std::uint64_t begun) const;
+                        std::uint64_t begun, Timestamp earliest) const;
   void complete(Account& account, Timestamp now);
   void note_written(IEventRepository& store, Timestamp now);
   void purge(std::int64_t id);
 
-  [[nodiscard]] bool is_blocked(const Account& account, const std::set<std::int64_t>& taken) const;
+  [[nodiscard]] bool is_blocked(const Account& account, const std::set<std::int64_t>& taken, Timestamp now) const;
+  [[nodiscard]] bool is_overtaken(const Account& account) const;
+  void note_passed(const Account& account, Timestamp now);
   void check_claimed(const ClaimRequest& request, const Event& event, Timestamp now);
   void check_shares(const ClaimRequest& request, const std::set<std::int64_t>& taken, Timestamp now) const;
   void check_nothing_missed(const ClaimRequest& request, const ClaimResult& result, Timestamp now) const;
   void check_outcome(const Settlement& settlement, const Account* account, Timestamp now) const;
   [[nodiscard]] bool is_plain(const Attempt& attempt) const;
-  void check_retry_time(const Settlement& settlement, const Attempt& attempt, int failures, Timestamp now) const;
+  void check_retry_time(const Settlement& settlement, const Attempt& attempt, const Account& account,
+                        Timestamp now) const;
   void apply(const Settlement& settlement, Account& account, Timestamp now);
   void drop_oldest(std::size_t appended);
   void compare_row(const Event& row) const;

@@ -39,9 +39,28 @@ void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now)
                                   .is_bad = plan.receiver.when_bad && event.aggregate_id.starts_with(kBadAggregate),
                                   .is_cancelled_when_dead = event.event_type == kCancelledType,
                                   .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
-    one.line->events.emplace(id, &one);
-    if (one.line->events.size() == 1) update_first(*one.line);
+    one.not_before = one.due;
+    if (scenario.ordering == Ordering::none || !is_schedule(event.create_time.value_or(now), event.next_retry_time)) {
+      join_line(one, elapsed());
+      continue;
+    }
+    one.scheduled_for = event.next_retry_time;
+    scheduled_[{one.due, at, id}] = &one;
   }
+}
+
+void Deliveries::join_due_ones() {
+  while (!scheduled_.empty() && scheduled_.begin()->second->due <= elapsed()) {
+    Owed& one = *scheduled_.extract(scheduled_.begin()).mapped();
+    join_line(one, one.due);
+  }
+}
+
+void Deliveries::join_line(Owed& one, Duration since) {
+  auto& events = one.line->events;
+  if (!events.empty() && events.begin()->first > one.id) set_ready(*events.begin()->second, std::nullopt);
+  events.emplace(one.id, &one);
+  update_first(*one.line, since);
 }
 
 Owed* Deliveries::find(std::size_t destination, std::int64_t id) {
@@ -57,16 +76,20 @@ void Deliveries::set_ready(Owed& one, std::optional<Duration> ready) {
 }
 
 void Deliveries::leave_line(Owed& one) {
-  if (one.line->events.erase(one.id) != 0) update_first(*one.line);
+  one.line->under_way.erase(one.id);
+  one.line->events.erase(one.id);
+  update_first(*one.line);
 }
 
-// Without order, a window still sends the events of one aggregate one after the other. So the first one also waits for
+// Even without order, a window sends the events of one aggregate one after the other. So the first one also waits for
 // a later one that has passed it, as one may while the first is delayed.
-void Deliveries::update_first(Line& line) {
+void Deliveries::update_first(Line& line, Duration since) {
   if (line.events.empty()) return;
   Owed& first = *line.events.begin()->second;
-  if (first.requests > 0 || first.ready.has_value() == (line.under_way == 0)) return;
-  set_ready(first, first.ready ? std::nullopt : std::optional(std::max(first.due, elapsed())));
+  if (!first.not_before || !line.under_way.empty())
+    set_ready(first, std::nullopt);
+  else if (!first.ready)
+    set_ready(first, std::max(*first.not_before, since));
 }
 
 void Deliveries::begun(Owed& one) {
@@ -77,20 +100,30 @@ void Deliveries::begun(Owed& one) {
          [&] { return one.event_no + " is sent again after its delivery, though nothing has failed"; });
   demand(elapsed() >= one.due || world_.clock->disturbances() != 0, "early",
          [&] { return one.event_no + " is sent before it is due"; });
+  // A clock that was set forward makes it due sooner.
+  if (scheduled_.erase({one.due, one.destination, one.id}) != 0) join_line(one, elapsed());
+  std::set<std::int64_t>& under_way = one.line->under_way;
+  if (one.scheduled_for && one.requests == 0) {
+    if (one.line->last_begun > one.id) world_.history.count("scheduled event passed");
+    demand(under_way.upper_bound(one.id) == under_way.end() || world_.disturbed_until >= 0s, "delivery order",
+           [&] { return one.event_no + " is sent beside an event that has passed it"; });
+  }
+  one.not_before.reset();
   set_ready(one, std::nullopt);
   if (one.requests++ == 0) one.first_begun = elapsed();
-  if (world_.scenario.ordering != Ordering::none) return;
-  ++one.line->under_way;
+  one.line->last_begun = std::max(one.line->last_begun, one.id);
+  under_way.insert(one.id);
   update_first(*one.line);
 }
 
-void Deliveries::arrived(Owed& one) {
+void Deliveries::arrived(Owed& one, const Event& event) {
   one.has_arrived = true;
   const Scenario& scenario = world_.scenario;
   if (!scenario.destinations[one.destination].is_subscription || scenario.ordering == Ordering::none) return;
   for (const auto& [id, earlier] : one.line->events) {
     if (id >= one.id) return;
     if (earlier->has_arrived || earlier->may_be_skipped) continue;
+    if (earlier->scheduled_for && event.last_publish_time.value() < *earlier->scheduled_for) continue;
     const Stored state = stored_state(*earlier);
     earlier->may_be_skipped =
         state == Stored::given_up || (state == Stored::dead && scenario.dead_head == DeadHead::skip);
@@ -107,12 +140,14 @@ void Deliveries::ended(Owed& one, const Event& event, const Outcome& outcome, Du
   one.is_delivered = one.is_delivered || outcome.kind == Outcome::Kind::delivered;
   // The answer that kills an event lets its followers go, before it is recorded.
   one.may_be_skipped = one.may_be_skipped || (is_fatal && scenario.dead_head == DeadHead::skip);
-  if (one.is_delivered || one.may_be_skipped || scenario.ordering == Ordering::none) leave_line(one);
-  if (scenario.ordering == Ordering::none) {
-    --one.line->under_way;
-    update_first(*one.line);
+  one.not_before = one.is_delivered || is_fatal ? std::nullopt : std::optional(elapsed() + wait);
+  set_ready(one, std::nullopt);
+  if (one.is_delivered || one.may_be_skipped || scenario.ordering == Ordering::none) {
+    leave_line(one);
+    return set_ready(one, one.not_before);
   }
-  set_ready(one, one.is_delivered || is_fatal ? std::nullopt : std::optional(elapsed() + wait));
+  one.line->under_way.erase(one.id);
+  update_first(*one.line);
 }
 
 Deliveries::Stored Deliveries::stored_state(const Owed& one) {
@@ -139,8 +174,9 @@ bool Deliveries::confirm_owed(Owed& one) {
   // An event that has arrived may have failed all the same, if its relay was killed before it could record that.
   const bool is_of_route = one.destination < world_.scenario.routes;
   const bool is_behind = state == Stored::open && is_of_route && world_.disturbed_until >= 0s &&
-                         world_.auditor.is_behind(*world_.auditor.account(one.id));
+                         world_.auditor.is_behind(*world_.auditor.account(one.id), world_.clock->now());
   if (state == Stored::open && !is_behind) return true;
+  one.not_before.reset();
   set_ready(one, std::nullopt);
   if (is_behind) return false;
   if (state != Stored::dead || world_.scenario.dead_head == DeadHead::skip) leave_line(one);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "simulation/clock.hpp"
@@ -17,10 +18,11 @@ class World;
 
 struct Owed;
 
-/// One aggregate's events that have not been delivered.
+/// One aggregate's events that have not been delivered. A scheduled one joins when it is due.
 struct Line {
   std::map<std::int64_t, Owed*> events;
-  int under_way{0};  ///< It is counted only without order, where any of them may be under way.
+  std::set<std::int64_t> under_way;
+  std::int64_t last_begun{0};
 };
 
 /// One event on its way to one destination.
@@ -33,8 +35,10 @@ struct Owed {
   bool is_bad{false};  ///< This destination's receiver never takes it.
   bool is_cancelled_when_dead{false};
   Duration due{0};
+  std::optional<Timestamp> scheduled_for{};  ///< Until then, by the store's clock, later events may pass it.
 
-  std::optional<Duration> ready{};  ///< From then on neither order nor time holds it back. It may lie ahead.
+  std::optional<Duration> not_before{};  ///< Its time or its back-off. It has none while it is under way or dead.
+  std::optional<Duration> ready{};       ///< From then on neither order nor time holds it back. It may lie ahead.
   int requests{0};
   int failures_by_chance{0};
   Duration first_begun{0};
@@ -51,10 +55,13 @@ class Deliveries {
   explicit Deliveries(World& world) : world_(world) {}
 
   void appended(const NewEvent& event, std::int64_t id, Timestamp now);
+  /// Gives the scheduled events that are due by now their places. Call it before any wait is judged.
+  void join_due_ones();
+  [[nodiscard]] bool has_scheduled() const { return !scheduled_.empty(); }
   /// Returns nullptr for an event that the destination is not owed.
   [[nodiscard]] Owed* find(std::size_t destination, std::int64_t id);
   void begun(Owed& one);
-  void arrived(Owed& one);
+  void arrived(Owed& one, const Event& event);
   /// `wait` is for how long the event itself may be held back after a failure.
   void ended(Owed& one, const Event& event, const Outcome& outcome, Duration wait);
 
@@ -73,12 +80,14 @@ class Deliveries {
   [[nodiscard]] Stored stored_state(const Owed& one);
   void set_ready(Owed& one, std::optional<Duration> ready);
   void leave_line(Owed& one);
-  void update_first(Line& line);
+  void join_line(Owed& one, Duration since);
+  void update_first(Line& line, Duration since = elapsed());
 
   World& world_;
   std::map<std::pair<std::size_t, std::int64_t>, Owed> all_;  ///< The key is the destination and the id.
   /// Routes keep an aggregate's order together, and each subscription by itself.
   std::map<std::pair<std::size_t, std::string>, Line> lines_;
+  std::map<std::tuple<Duration, std::size_t, std::int64_t>, Owed*> scheduled_;  ///< By time, destination and id.
 };
 
 }  // namespace waybill::simulation

@@ -1,6 +1,7 @@
 // What relays may do with what they hold, and what must come of it all in the end.
 
 #include <algorithm>
+#include <cmath>
 
 #include "simulation/demand.hpp"
 
@@ -22,6 +23,19 @@ namespace {
   }
 }
 
+/// Returns the shortest and the longest delay after so many failures of an event with this limit.
+[[nodiscard]] std::pair<Duration, Duration> retry_delays(const Scenario& scenario, int failures, int limit) {
+  using Seconds = std::chrono::duration<double>;
+  constexpr Seconds kFirst = 500ms;
+  constexpr Seconds kCap = 6h;
+  Seconds delay = std::min(kCap, kFirst * std::pow(1.5, failures - 1));
+  // With fewer attempts than the policy has, the delays grow so much faster that the last one is the cap.
+  if (limit < kDefaultAttempts) delay = std::max(delay, kFirst * std::pow(kCap / kFirst, failures / (limit - 1.0)));
+  if (scenario.is_tuned()) delay = kRetryDelays[std::min<std::size_t>(failures, std::size(kRetryDelays)) - 1];
+  const double jitter = scenario.is_tuned() ? kRetryJitter : 0.1;
+  return {std::chrono::floor<Duration>(delay - 1us), std::chrono::ceil<Duration>(delay * (1 + jitter) + 1us)};
+}
+
 }  // namespace
 
 void Auditor::offered(const Event& event, Duration budget, bool is_in_batch) {
@@ -40,8 +54,8 @@ void Auditor::reached(const Event& event) {
   if (account == nullptr) return;  // a stale owner delivers what others have settled, and an operator purged
   account->reached = true;
   if (scenario_.ordering == Ordering::none) return;
-  const Account* earlier =
-      accounts_.find_before(*account, [](const Account& one) { return !one.reached && !one.excused; });
+  const Account* earlier = accounts_.find_before(
+      *account, [&](const Account& one) { return !one.reached && !one.excused && one.passed_by < event.id; });
   demand(earlier == nullptr, "delivery order",
          [&] { return event.event_no + " was delivered before " + earlier->given.event_no + " of its aggregate"; });
 }
@@ -58,12 +72,11 @@ void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now
   if (account != nullptr && outcome.kind == Outcome::Kind::delivered) account->acknowledged = true;
 }
 
-// Under a preset, and for an answer that may be about the receiver as well as about the event, the relay decides
-// whether a failure costs an attempt and when the event is due again. The FlowJudge sees what comes of that.
+// For an answer that may be about the receiver as well as about the event, and for an address that is paused, the relay
+// decides when the event is due again. The FlowJudge sees what comes of that.
 bool Auditor::is_plain(const Attempt& attempt) const {
   const auto has_endpoints = [](const DestinationPlan& plan) { return plan.has_endpoints; };
-  return !scenario_.has_preset() &&
-         !(attempt.outcome && (attempt.outcome->in_doubt || attempt.outcome->never_counts)) &&
+  return !(attempt.outcome && (attempt.outcome->in_doubt || attempt.outcome->never_counts)) &&
          std::none_of(scenario_.destinations.begin(), scenario_.destinations.end(), has_endpoints);
 }
 
@@ -73,7 +86,7 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
     demand(found != attempts_.end(), "outcome", [] { return "a relay settles what it never claimed"; });
     const Attempt& attempt = found->second;
     const Command due = command_for(attempt.outcome);
-    const bool may_be_spared = due == Command::fail && (attempt.offers > 1 || !is_plain(attempt));
+    const bool may_be_spared = due == Command::fail && attempt.offers > 1;
     const bool may_be_blamed = attempt.outcome && attempt.outcome->in_doubt;
     const bool is_allowed = settlement.command == due || (may_be_spared && settlement.command == Command::release) ||
                             (may_be_blamed && settlement.command == Command::fail);
@@ -82,12 +95,16 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
              (attempt.outcome ? "answered" : "never offered") + ", and " + settlement.token.owner + " records " +
              std::string(to_string(settlement.command));
     });
-    // Without order, the followers of a slow event are put behind the new events.
-    const bool may_step_back = !is_plain(attempt) || (!attempt.outcome && scenario_.ordering == Ordering::none);
+    // Without order, the followers of a slow event are put behind the new events. And a retry that is claimed before
+    // its Retry-After has passed is put off until then.
+    const bool is_put_off = attempt.due && settlement.next_retry_time > attempt.due;
+    const bool may_step_back =
+        !is_plain(attempt) || (!attempt.outcome && (scenario_.ordering == Ordering::none || is_put_off));
     demand(settlement.command != Command::release || settlement.next_retry_time == attempt.due || may_step_back,
            "outcome", [] { return "an event that was given back lost its place"; });
-    if (account != nullptr && settlement.command == Command::fail && is_plain(attempt))
-      check_retry_time(settlement, attempt, account->failures + 1, now);
+    if (account != nullptr && settlement.command == Command::fail &&
+        settlement.charge.value_or(AttemptCharge{}).attempts == 1)
+      check_retry_time(settlement, attempt, *account, now);
   }
   if (account == nullptr || settlement.command == Command::release || settlement.command == Command::succeed) return;
   if (settlement.charge && settlement.charge->attempts == 0) return;
@@ -95,14 +112,14 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
          [&] { return account->given.event_no + ": the wrong policy for dead events"; });
 }
 
-void Auditor::check_retry_time(const Settlement& settlement, const Attempt& attempt, int failures,
+void Auditor::check_retry_time(const Settlement& settlement, const Attempt& attempt, const Account& account,
                                Timestamp now) const {
-  if (failures >= accounts_.all().at(settlement.token.id).most_failures) return;
+  const int limit =
+      settlement.charge && settlement.charge->limit != 0 ? settlement.charge->limit : account.most_failures;
+  if (account.failures + 1 >= limit) return;
   demand(settlement.next_retry_time.has_value(), "retry time", [] { return "no next time, though budget is left"; });
   if (attempt.disturbances != clock_.disturbances()) return;  // the times can't be compared
-  const auto step = std::min(static_cast<std::size_t>(failures), std::size(kRetryDelays)) - 1;
-  const Duration least = kRetryDelays[step];
-  const Duration most{static_cast<Duration::rep>(static_cast<double>(least.count()) * (1 + kRetryJitter))};
+  const auto [least, most] = retry_delays(scenario_, account.failures + 1, limit);
   const Duration wish = attempt.outcome->retry_after.value_or(Duration{0});
   demand(*settlement.next_retry_time >= attempt.at + std::max(least, wish), "retry time",
          [] { return "sooner than the policy or the destination says"; });

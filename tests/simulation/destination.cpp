@@ -24,8 +24,7 @@ Link& Destination::connect() {
   world_.judge([&] { check_times(); });
   flow_judge_.connected();
   constexpr std::size_t kFirstSlots = 4;
-  return links_.emplace_back(
-      Link{*Process::current(), world_.scenario.has_preset() ? std::min(kFirstSlots, plan_.slots) : plan_.slots});
+  return links_.emplace_back(Link{*Process::current(), std::min(kFirstSlots, plan_.slots)});
 }
 
 void Destination::disconnect(Link& link) {
@@ -79,7 +78,7 @@ Answer Destination::request(Link& link, const Event& event, Duration timeout) {
     flow_judge_.requested(one, answer);
     if (!answer.has_arrived) return;
     if (!plan_.is_subscription) world_.auditor.reached(event);
-    world_.deliveries.arrived(one);
+    world_.deliveries.arrived(one, event);
   });
   return answer;
 }
@@ -98,11 +97,12 @@ void Destination::end(Link& link, const Event& event, const Outcome& outcome) {
            [&] { return event.event_no + " counts as delivered, and the receiver has not said so"; });
     if (!plan_.is_subscription) world_.auditor.answered(event, outcome, world_.clock->now());
     window_judge_.ended(event, outcome);
-    const Duration wait = flow_judge_.ended(link, one, known ? known.mapped().cause : Answer::Cause::none, outcome);
+    const Duration wait =
+        flow_judge_.ended(link, one, event, known ? known.mapped().cause : Answer::Cause::none, outcome);
     world_.deliveries.ended(one, event, outcome, wait);
   });
   world_.note_movement();
-  // With a preset, a relay may start slowly until an answer was so quick that a queue of all slots would be harmless.
+  // A relay may start slowly until an answer was so quick that a queue of all slots would be harmless.
   if (known && outcome.kind == Outcome::Kind::delivered &&
       4 * known.mapped().after * static_cast<int>(plan_.slots) < plan_.timeout)
     link.usable_slots = plan_.slots;
@@ -120,6 +120,7 @@ void Destination::no_longer_ready(Owed& one) {
 }
 
 void Destination::check_times() {
+  world_.deliveries.join_due_ones();
   window_judge_.check_waits();
   flow_judge_.check_waits();
 }

@@ -17,6 +17,8 @@ namespace {
 /// A relay may wait so long before it tries a receiver again: the longest Retry-After, and then the longest pause.
 constexpr Duration kLongestRest = 120s + 60s;
 
+constexpr Duration kLongestRequest = 30s + 2s;  ///< The longest timeout, and the time to record the outcome.
+
 /// Ends play() when another thread has ended the history.
 struct HistoryIsOver {};
 
@@ -24,11 +26,12 @@ void set_up_store(World& world) {
   const Scenario& scenario = world.scenario;
   // The first relay would do this under a static lock, which simulated processes share and a kill would never free.
   (void)store_origin(*world.rows);
-  if (scenario.has_preset()) (void)change_rules(*world.rows, {{"preset", std::string(scenario.preset)}});
+  if (scenario.setup != Setup::plain)
+    (void)change_rules(*world.rows, {{"preset", scenario.setup == Setup::device ? "device" : ""}});
   for (const DestinationPlan& plan : std::span(scenario.destinations).subspan(scenario.routes)) {
     Subscription one{
         .name = plan.name, .wants = {.topics = {plan.topics}}, .to = url_of(plan), .max_age = plan.max_age};
-    if (!scenario.has_preset()) {
+    if (scenario.is_tuned()) {
       one.retry = kRetry;
       one.breaker = kBreaker;
     }
@@ -57,7 +60,7 @@ class Director {
     drain();
     drain_subscriptions();
     if (scenario_.write_once) await_no_records();
-    if (scenario_.has_preset() && !scenario_.has_faults()) await_recovery_of_views();
+    if (!scenario_.is_tuned() && !scenario_.has_faults()) await_recovery_of_views();
     for (RelayProcess& relay : relays_) relay.stop(true);
     await(5min, "shutdown", "a relay does not end", [this] {
       return std::none_of(relays_.begin(), relays_.end(), [](const RelayProcess& one) { return one.is_running(); });
@@ -81,7 +84,8 @@ class Director {
   }
 
   [[nodiscard]] bool awaits_good_events() const {
-    return std::any_of(world_.destinations.begin(), world_.destinations.end(),
+    return world_.deliveries.has_scheduled() ||
+           std::any_of(world_.destinations.begin(), world_.destinations.end(),
                        [](const auto& one) { return one->flow_judge().awaits_delivery(); });
   }
 
@@ -98,7 +102,7 @@ class Director {
       if (scenario_.has_faults()) hinder_relays(second++ % 10 == 0);
     }
     if (scenario_.has_faults()) end_faults();
-    const Duration end = elapsed() + (scenario_.has_preset() ? 3min : 20s);
+    const Duration end = elapsed() + (scenario_.is_tuned() ? 20s : 3min);
     while (awaits_good_events() && elapsed() < end) rest(1s);
   }
 
@@ -173,7 +177,7 @@ class Director {
       destination->flow_judge().check_sums();
     }
     check_commits();
-    if (!scenario_.has_preset() || scenario_.has_faults()) return;
+    if (scenario_.is_tuned() || scenario_.has_faults()) return;
     for (auto& [key, one] : world_.deliveries.all())
       if (!one.is_bad && scenario_.destinations[key.first].slots != 0)
         world_.expect(!world_.deliveries.is_dead(one), "alive", key.first,
@@ -205,8 +209,10 @@ class Director {
     operator_.rest();
     // Frozen relays wake up, slow batches end, and killed relays are started again.
     rest(std::max<Duration>(0s, world_.disturbed_until - elapsed()));
-    // A preset's retries may be hours apart by now.
-    if (scenario_.has_preset()) (void)operator_.retry(false);
+    // The default policy's retries may be hours apart by now. For an event with few attempts, that holds from its first
+    // failure on, which may be that of a request that is still under way.
+    if (!scenario_.is_tuned() && scenario_.has_untidy_producers) rest(kLongestRequest);
+    if (!scenario_.is_tuned()) (void)operator_.retry(false);
   }
 
   // What can be delivered is delivered in time. What ran out of leases while it was blocked may be dead only then.

@@ -18,7 +18,7 @@ constexpr Duration kLongestPause = 30s;
 constexpr std::size_t kEndpoints = 3;
 constexpr int kRefusalsForPause = 16;
 
-// The presets' policy is exponential:500ms,1.5 with a tenth of jitter.
+// The default policy is exponential:500ms,1.5 with a tenth of jitter.
 constexpr double kRetryFactor = 1.5;
 Duration retry_delay(int failures) {
   return std::chrono::ceil<Duration>(Seconds{0.55 * std::pow(kRetryFactor, std::min(failures, 30) - 1)});
@@ -46,7 +46,7 @@ FlowJudge::FlowJudge(World& world, std::size_t destination)
       plan_(world.scenario.destinations[destination]),
       receiver_(plan_.receiver),
       slack_(slack_of(world.scenario, plan_)),
-      is_judging_(world.scenario.has_preset() && plan_.slots != 0) {}
+      is_judging_(!world.scenario.is_tuned() && plan_.slots != 0) {}
 
 void FlowJudge::enqueue(std::int64_t id, Queue& queue, Duration key, Duration since) {
   if (const auto old = places_.extract(id)) old.mapped().queue->erase({old.mapped().key, id});
@@ -194,7 +194,7 @@ void FlowJudge::requested(const Owed& one, const Answer& answer) {
   if (is_useful && is_in_backlog) ++useful_in_backlog_;
 }
 
-Duration FlowJudge::ended(Link& link, Owed& one, Cause cause, const Outcome& outcome) {
+Duration FlowJudge::ended(Link& link, Owed& one, const Event& event, Cause cause, const Outcome& outcome) {
   const Duration asked = outcome.retry_after.value_or(0s);
   if (asked > 0s && outcome.kind != Outcome::Kind::not_attempted) {
     // Other relays learn of it only from an event that has failed for itself.
@@ -203,6 +203,8 @@ Duration FlowJudge::ended(Link& link, Owed& one, Cause cause, const Outcome& out
   }
   if (cause == Cause::chance) ++one.failures_by_chance;
   if (cause == Cause::none) return 0s;
+  // An event with few attempts has them spread over hours. The Auditor checks those delays.
+  if (event.max_retry_count < kDefaultAttempts && !world_.scenario.is_tuned()) return 7h;
   // After a run of other events' failures, its retry waits for a round.
   return std::max(asked, retry_delay(one.failures_by_chance + 1)) + (receiver_.has_only_outages() ? 0s : kLongestPause);
 }

@@ -25,7 +25,7 @@ class FlowJudge {
   void begun(const Link& link, const Owed& one);
   void requested(const Owed& one, const Answer& answer);
   /// Returns for how long the event itself may be held back now.
-  [[nodiscard]] Duration ended(Link& link, Owed& one, Answer::Cause cause, const Outcome& outcome);
+  [[nodiscard]] Duration ended(Link& link, Owed& one, const Event& event, Answer::Cause cause, const Outcome& outcome);
   void warned();
   void check_waits();
   /// Judges the sums. Call it once, before the receiver is mended.

@@ -34,7 +34,8 @@ RelayProcess::~RelayProcess() {
   for (Life& life : lives_) life.thread.join();
 }
 
-// A preset's values are not among these: the service reads them from the store, as it does for users.
+// Only a tuned relay names what rules and defaults decide. For the others the service finds it out, as it does for
+// users.
 ServiceOptions RelayProcess::options(Process& process) const {
   const Scenario& scenario = world_.scenario;
   ServedStore served{.store = Store([&world = world_] { return std::make_unique<FaultyStore>(world); }),
@@ -42,7 +43,7 @@ ServiceOptions RelayProcess::options(Process& process) const {
   for (const DestinationPlan& plan : std::span(scenario.destinations).first(scenario.routes))
     served.routes.push_back({.pattern = RoutePattern::parse(plan.topics),
                              .url = url_of(plan),
-                             .policy = {.breaker = scenario.has_preset() ? "" : kBreaker},
+                             .policy = {.breaker = scenario.is_tuned() ? kBreaker : ""},
                              .label = plan.name});
   ServiceOptions options{.stores = {std::move(served)},
                          .maintenance = {.every = 0s},  // That is the operator's part.
@@ -59,8 +60,9 @@ ServiceOptions RelayProcess::options(Process& process) const {
   // Only untidy producers write that type. The option is left out elsewhere, since it turns off the rule that a
   // destination stops failing when no failed event is left.
   if (scenario.has_untidy_producers) options.cancel_dead = {std::string(kCancelledType) + "*"};
-  if (!scenario.has_preset()) {
+  if (scenario.is_tuned()) {
     options.batch = scenario.batch;
+    options.named.emplace_back("batch");
     options.ordering = scenario.ordering;
     options.dead_head = scenario.dead_head;
     options.retry = RetryPolicy::parse(kRetry);

@@ -31,12 +31,11 @@ Faults draw_faults(Chance& chance) {
 }
 
 void draw_options(Scenario& one, Chance& chance) {
-  one.preset = chance.one_of<std::string_view>({"", "production", "device"});
-  if (one.has_preset()) {
-    one.ordering = Ordering::aggregate;
-    one.dead_head = one.preset == "device" ? DeadHead::skip : DeadHead::block;
-    one.batch = one.preset == "device" ? 100 : 1000;
-  } else {
+  using enum Setup;
+  one.setup = chance.one_of({tuned, plain, device, tuned, plain, plain, tuned, plain, device, older, plain, plain});
+  if (one.setup == device || one.setup == older) one.dead_head = DeadHead::skip;
+  if (one.setup == device) one.batch = 100;
+  if (one.is_tuned()) {
     one.ordering = chance.permille(550) ? Ordering::aggregate : Ordering::none;
     one.dead_head = chance.permille(500) ? DeadHead::block : DeadHead::skip;
     one.batch = chance.one_of<std::size_t>({30, 100, 100});
@@ -44,7 +43,7 @@ void draw_options(Scenario& one, Chance& chance) {
   }
   one.relays = chance.one_of({1, 1, 1, 2, 2, 3});
   one.workers = chance.permille(100) ? 2 : 1;
-  one.write_once = chance.permille(one.has_preset() ? 650 : 400);
+  one.write_once = chance.permille(one.is_tuned() ? 400 : 650);
   one.partitions = !one.write_once && chance.permille(200);
   one.names_repeat = chance.permille(300);
   one.store_takes = chance.one_of({200us, 1000us, 5000us});
@@ -65,7 +64,7 @@ void draw_destinations(Scenario& one, Chance& chance) {
     plan.is_subscription = at >= one.routes;
     plan.name = (plan.is_subscription ? "subscriber-" : "route-") + std::to_string(at);
     if (plan.is_subscription ? chance.permille(300) : at + 1 < one.routes) plan.topics = "alpha";
-    plan.slots = chance.permille(one.has_preset() ? 100 : 300) ? 0 : chance.one_of<std::size_t>({1, 4, 16, 16});
+    plan.slots = chance.permille(one.is_tuned() ? 300 : 100) ? 0 : chance.one_of<std::size_t>({1, 4, 16, 16});
     plan.timeout = chance.one_of({10s, 10s, 30s});
     if (plan.is_subscription && chance.permille(250)) plan.max_age = 30s;
     plan.receiver = ReceiverTraits::draw(chance, setting);
@@ -81,15 +80,15 @@ void draw_destinations(Scenario& one, Chance& chance) {
 
 void draw_incidents(Scenario& one, Chance& chance) {
   one.has_operator = chance.permille(100);
-  if (chance.permille(one.has_preset() ? 250 : 600) && one.length() < 5min && one.traffic.events <= 300) {
+  if (chance.permille(one.is_tuned() ? 600 : 250) && one.length() < 5min && one.traffic.events <= 300) {
     one.faults = draw_faults(chance);
-    if (!one.has_preset()) one.batch = chance.one_of<std::size_t>({1, 2, 3, 5, 10, 30, 100});
+    if (one.is_tuned()) one.batch = chance.one_of<std::size_t>({1, 2, 3, 5, 10, 30, 100});
     one.lease = chance.one_of({3s, 10s, 30s});
     one.recovery_interval = chance.one_of({0s, 1s, 5s});
     one.has_untidy_producers = true;
     one.has_operator = chance.permille(800);
     one.max_events = !one.has_subscriptions() && chance.permille(250) ? 30 : 0;
-    one.drop_oldest = chance.permille(500) || one.preset == "device";
+    one.drop_oldest = chance.permille(500) || one.setup == Setup::device;
     one.purge_at_once = one.write_once && !one.has_subscriptions() && chance.permille(250);
     return;
   }
@@ -101,7 +100,7 @@ void draw_incidents(Scenario& one, Chance& chance) {
   std::sort(one.restarts.begin(), one.restarts.end(), [](const Restart& a, const Restart& b) { return a.at < b.at; });
   const std::optional<Failure>& when_bad = one.destinations.front().receiver.when_bad;
   const bool can_die = when_bad && when_bad->status == 500 && !when_bad->retry_after && one.traffic.bad == 10;
-  one.awaits_deaths = one.has_preset() && can_die && !one.has_operator && one.destinations.size() == 1 &&
+  one.awaits_deaths = !one.is_tuned() && can_die && !one.has_operator && one.destinations.size() == 1 &&
                       one.relays == 1 && one.workers == 1 && one.traffic.events <= 40;
   // Days of polls at the usual pace would take most of the time of a run.
   if (one.awaits_deaths || one.length() > 1h) one.poll = one.recovery_interval = 10s;
@@ -147,8 +146,9 @@ Duration Scenario::length() const {
 }
 
 std::string Scenario::to_string() const {
+  constexpr const char* kSetups[]{"plain", "device", "older store", "tuned"};
   std::ostringstream text;
-  text << "seed " << seed << ": " << (has_preset() ? preset : "no preset") << ", " << relays << " relays with "
+  text << "seed " << seed << ": " << kSetups[static_cast<std::size_t>(setup)] << ", " << relays << " relays with "
        << workers << " workers, " << (write_once ? "write-once" : "claims") << ", batches of " << batch << ", lease "
        << format_duration(lease) << ", recovery every " << format_duration(recovery_interval) << ", "
        << (ordering == Ordering::none     ? "no order"

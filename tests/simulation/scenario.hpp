@@ -53,15 +53,23 @@ struct Restart {
   bool is_kill{false};
 };
 
+/// Where the order, the batches and the retries come from.
+enum class Setup {
+  plain,   ///< The store is new, and nobody names a preset or one of those options.
+  device,  ///< The store has that preset.
+  older,   ///< The store has no rules, as one that an earlier release has made.
+  tuned,   ///< It has none either, and the relays bring options of their own, which are drawn.
+};
+
 inline constexpr int kUsualLoad = 100;
 
 struct Scenario {
   std::uint64_t seed{0};
   int load{0};
-  std::string_view preset{};  ///< It sets the order, the batches and the retries. Without one, they are drawn.
-  Ordering ordering{Ordering::none};
+  Setup setup{Setup::plain};
+  Ordering ordering{Ordering::aggregate};
   DeadHead dead_head{DeadHead::block};
-  std::size_t batch{10};  ///< The largest claim.
+  std::size_t batch{1000};  ///< The largest claim.
   int relays{1};
   unsigned workers{1};  ///< For each route.
   Duration lease{30s};
@@ -89,7 +97,7 @@ struct Scenario {
   [[nodiscard]] static Scenario draw(std::uint64_t seed, int load = kUsualLoad);
   [[nodiscard]] std::string to_string() const;
 
-  [[nodiscard]] bool has_preset() const { return !preset.empty(); }
+  [[nodiscard]] bool is_tuned() const { return setup == Setup::tuned; }
   [[nodiscard]] bool has_faults() const { return faults != Faults{}; }
   [[nodiscard]] bool has_subscriptions() const { return destinations.size() > routes; }
   /// With two routes, the first has the topic `alpha`.
@@ -101,7 +109,7 @@ struct Scenario {
 /// Events of this type are cancelled when they are dead; `NOTE_VITAL` would be, too, but is critical.
 inline constexpr const char* kCancelledType = "NOTE";
 
-/// The retry policy and the breaker of relays without a preset, as both they and the auditor know them.
+/// The retry policy and the breaker of tuned relays, as both they and the auditor know them.
 inline constexpr std::chrono::seconds kRetryDelays[]{1s, 4s, 15s};
 inline constexpr double kRetryJitter = 0.5;
 inline constexpr const char* kRetry = "1s,4s,15s;jitter=0.5";

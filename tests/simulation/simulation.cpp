@@ -35,6 +35,9 @@ Verdict simulate(const Scenario& given, const StoreKind& kind, History::Reader r
     scenario.write_once = scenario.purge_at_once = scenario.has_built_in_store = false;
     scenario.destinations.resize(scenario.routes);
   }
+  // Without a rule, a dead event blocks only in memory, and a store of a user's own gets no rules.
+  if (scenario.setup == Setup::older && kind.name == "memory") scenario.dead_head = DeadHead::block;
+  if (scenario.setup == Setup::plain && !kind.is_built_in) scenario.dead_head = DeadHead::skip;
   const test::VirtualTime time({.seed = scenario.seed, .start = kStart, .time_slice = kTimeSlice});
   World world(scenario, kind, std::move(reader));
   const SeededRandomDevice random_device(scenario.seed);

@@ -144,8 +144,18 @@ TEST_CASE("a write-once relay notices an event that is committed while it looks 
   (void)require_right(scenario, memory_store());
 }
 
+TEST_CASE("busy aggregates go on beside their scheduled events, which take their turn when they are due") {
+  Scenario scenario{.seed = 1, .relays = 2, .write_once = GENERATE(false, true)};
+  scenario.traffic = {.length = 30s, .events = 150, .aggregates = 3, .delayed = 150};
+  scenario.destinations = {{.name = "route-0", .slots = 4},
+                           {.name = "subscriber-1", .is_subscription = true, .slots = 4}};
+  for (DestinationPlan& plan : scenario.destinations) plan.receiver.usual = 300ms;
+  const StoreKind kind = GENERATE(memory_store(), sqlite_store());
+  CHECK(require_right(scenario, kind).happened["scheduled event passed"] >= 20);
+}
+
 TEST_CASE("relays that start together repeat at most 5% of a backlog at a receiver with one worker") {
-  Scenario scenario{.seed = GENERATE(1U, 2U), .preset = "production", .ordering = Ordering::aggregate, .batch = 1000};
+  Scenario scenario{.seed = GENERATE(1U, 2U)};
   scenario.relays = GENERATE(1, 2);
   scenario.write_once = scenario.seed == 2;
   scenario.traffic = {.shape = Traffic::Shape::backlog, .length = 60s, .events = 300, .aggregates = 300};
@@ -158,7 +168,7 @@ TEST_CASE("relays that start together repeat at most 5% of a backlog at a receiv
 }
 
 TEST_CASE("after an outage, good events do not wait behind the bad ones that have failed before them") {
-  Scenario scenario{.seed = 1, .preset = "production", .ordering = Ordering::aggregate, .batch = 1000};
+  Scenario scenario{.seed = 1};
   scenario.traffic = {.length = 30s, .events = 300, .aggregates = 300, .bad = 600, .bad_come_together = true};
   scenario.destinations = {{.name = "route-0", .slots = 16}, {.name = "subscriber-1", .is_subscription = true}};
   for (DestinationPlan& plan : scenario.destinations) {
@@ -170,7 +180,7 @@ TEST_CASE("after an outage, good events do not wait behind the bad ones that hav
 }
 
 TEST_CASE("a write-once relay whose requests all fail leaves the events to another one, even if that is slow") {
-  Scenario scenario{.seed = 2, .preset = "production", .ordering = Ordering::aggregate, .batch = 1000, .relays = 2};
+  Scenario scenario{.seed = 2, .relays = 2};
   scenario.write_once = true;
   scenario.traffic = {.shape = Traffic::Shape::backlog, .length = 60s, .events = 600, .aggregates = 600};
   DestinationPlan& route = scenario.destinations.emplace_back(DestinationPlan{.name = "route-0", .slots = 16});
@@ -192,7 +202,7 @@ TEST_CASE("long outages and large backlogs are served within the bounds", "[slow
 
 TEST_CASE("good events outlive an outage of three days", "[slow]") {
   (void)require_right(1, memory_store(), [](const Scenario& one) {
-    return one.has_preset() && one.length() >= 72h && one.destinations.front().receiver.has_only_outages();
+    return !one.is_tuned() && one.length() >= 72h && one.destinations.front().receiver.has_only_outages();
   });
 }
 

@@ -79,12 +79,28 @@ void Auditor::drop_oldest(std::size_t appended) {
   }
 }
 
-bool Auditor::is_blocked(const Account& account, const std::set<std::int64_t>& taken) const {
+bool Auditor::is_blocked(const Account& account, const std::set<std::int64_t>& taken, Timestamp now) const {
   if (scenario_.ordering == Ordering::none) return false;
   return accounts_.find_before(account, [&](const Account& earlier) {
     const bool skipped = scenario_.dead_head == DeadHead::skip && earlier.dead();
-    return !earlier.settled() && !skipped && !taken.contains(earlier.id);
+    return !earlier.settled() && !skipped && !taken.contains(earlier.id) && !earlier.steps_aside(now);
   }) != nullptr;
+}
+
+// An event that had a time to wait for does not go beside a later one that has passed it and is still in progress.
+bool Auditor::is_overtaken(const Account& account) const {
+  if (scenario_.ordering == Ordering::none || account.status != Status::pending || !account.due) return false;
+  const Accounts::Index& mates = accounts_.beside(account);
+  return std::any_of(mates.upper_bound(account.id), mates.end(),
+                     [](const auto& later) { return later.second->status == Status::in_progress; });
+}
+
+void Auditor::note_passed(const Account& account, Timestamp now) {
+  if (scenario_.traffic.delayed == 0) return;
+  for (const auto& [id, earlier] : accounts_.beside(account)) {
+    if (id >= account.id) return;
+    if (earlier->steps_aside(now)) earlier->passed_by = std::max(earlier->passed_by, account.id);
+  }
 }
 
 void Auditor::check_claimed(const ClaimRequest& request, const Event& event, Timestamp now) {
@@ -106,7 +122,7 @@ void Auditor::check_nothing_missed(const ClaimRequest& request, const ClaimResul
   if (!result.events.empty() || result.more) return;
   for (const auto& [id, open] : accounts_.unsettled()) {
     const Account& account = *open;
-    if (!account.waiting() || is_blocked(account, {}) || !must_take(request, account)) continue;
+    if (!account.waiting() || is_behind(account, now) || !must_take(request, account)) continue;
     demand(account.due && *account.due > now, "missed",
            about(account, " is due, and a claim that took nothing said that this was all"));
     demand(result.next_due && *result.next_due <= *account.due, "missed",
@@ -151,10 +167,14 @@ void Auditor::claimed(const ClaimRequest& request, const ClaimResult& result, Ti
     demand(taken.empty() || event.id > *taken.rbegin(), "claim", [] { return "events not in the order of their ids"; });
     taken.insert(event.id);
   }
-  for (const std::int64_t id : taken)
-    demand(is_listed || !is_blocked(*accounts_.find(id), taken), "order", [&] {
-      return accounts_.find(id)->given.event_no + " was claimed before an earlier one of its aggregate was settled";
-    });
+  for (const std::int64_t id : taken) {
+    const Account& account = *accounts_.find(id);
+    demand(is_listed || !is_blocked(account, taken, now), "order",
+           about(account, " was claimed before an earlier one of its aggregate was settled"));
+    demand(!account.scheduled() || !is_overtaken(account), "order",
+           about(account, " was claimed while an event that has passed it is in progress"));
+    note_passed(account, now);
+  }
   if (!is_narrowed) check_shares(request, taken, now);
   for (const std::int64_t id : taken) {
     Account& account = *accounts_.find(id);
@@ -203,7 +223,7 @@ void Auditor::apply(const Settlement& settlement, Account& account, Timestamp no
   account.status = Status::failed;
   const AttemptCharge charge = settlement.charge.value_or(AttemptCharge{});
   account.failures += charge.attempts;
-  account.most_failures = std::max(account.most_failures, charge.limit);
+  if (charge.limit != 0) account.most_failures = charge.limit;
   if (settlement.command == Command::reject || account.failures >= account.most_failures) account.due.reset();
   if (account.dead() && settlement.cancel_if_dead) {
     accounts_.settle(account, Status::cancelled);

@@ -6,6 +6,7 @@
 #include "support/temp_dir.hpp"
 #include "waybill/backends/memory.hpp"
 #include "waybill/backends/sqlite.hpp"
+#include "waybill/rules.hpp"
 #ifdef WAYBILL_WITH_MYSQL
 #include "support/mysql_server.hpp"
 #endif
@@ -38,6 +39,8 @@ OpenStore make_mysql(const test::MysqlServer& server, std::shared_ptr<const IClo
   auto database = std::make_shared<test::MysqlDatabase>(server);
   MysqlOptions options = database->options();
   options.clock = std::move(clock);
+  // The database is used again and again, and has lost the rules that it got when it was new.
+  (void)change_rules(*open_mysql(options), {{"preset", "production"}});
   return [database, options] { return open_mysql(options); };
 }
 #endif

@@ -13,7 +13,7 @@ class WatchedConnection final : public ForwardingRepository {
       : ForwardingRepository(std::move(connection)), world_(world), process_(*Process::current()) {}
 
   ClaimResult claim(const ClaimRequest& request) override {
-    const std::uint64_t begun = world_.auditor.moment();
+    const Start begun{world_.auditor.moment(), world_.clock->now()};
     ClaimResult result = inner_->claim(request);
     handed_out(request, result, begun);
     return result;
@@ -27,7 +27,7 @@ class WatchedConnection final : public ForwardingRepository {
   }
 
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
-    const std::uint64_t begun = world_.auditor.moment();
+    const Start begun{world_.auditor.moment(), world_.clock->now()};
     audit([&] { world_.auditor.handing_back(settlements, world_.clock->now()); });
     ExchangeResult result = inner_->exchange(settlements, request);
     handed_back(settlements, result.settled);
@@ -43,6 +43,11 @@ class WatchedConnection final : public ForwardingRepository {
   }
 
  private:
+  struct Start {
+    std::uint64_t moment;
+    Timestamp time;
+  };
+
   template <class Checks>
   void audit(const Checks& checks) {
     if (world_.scenario.write_once) world_.judge(checks);
@@ -54,7 +59,7 @@ class WatchedConnection final : public ForwardingRepository {
       for (const Settlement& one : settlements) world_.judge([&] { destination->window_judge().recorded(one); });
   }
 
-  void handed_out(const ClaimRequest& request, const ClaimResult& result, std::uint64_t begun) {
+  void handed_out(const ClaimRequest& request, const ClaimResult& result, Start begun) {
     if (result.events.empty()) return;
     audit([&] {
       world_.tell([&] {
@@ -62,7 +67,8 @@ class WatchedConnection final : public ForwardingRepository {
         for (const Event& event : result.events) line += ' ' + event.event_no + '/' + std::to_string(event.version);
         return line;
       });
-      world_.auditor.handed_out(request, result, process_.caller, begun);
+      world_.auditor.handed_out(request, result, process_.caller, begun.moment,
+                                std::min(begun.time, world_.clock->now()));
     });
   }
 

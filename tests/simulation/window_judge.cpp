@@ -9,7 +9,7 @@ constexpr int kFailuresThatMayPause = 2;
 
 /// Outcomes wait for others to share their commit, four times as long in a device's file. Then come a few steps.
 Duration bound_to_record(const World& world) {
-  const bool spares_flash = world.scenario.preset == "device" && !world.rows->store_traits().file.empty();
+  const bool spares_flash = world.scenario.setup == Setup::device && !world.rows->store_traits().file.empty();
   return (spares_flash ? 1000ms : 250ms) + 8 * world.scenario.store_takes;
 }
 

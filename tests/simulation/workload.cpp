@@ -45,7 +45,7 @@ NewEvent Producer::make_event(const PlannedEvent& planned) {
   if (chance.permille(world_.scenario.traffic.delayed))
     event.next_retry_time = world_.clock->now() + chance.between(0s, 60s);
   if (!is_untidy) return event;
-  event.max_retry_count = chance.one_of({5, 5, 3, 2, 1, 0});
+  event.max_retry_count = chance.one_of({kDefaultAttempts, kDefaultAttempts, 5, 2, 1, 0});
   if (chance.permille(200)) event.create_time = world_.clock->now() - chance.between(0s, 72h);
   sent_.push_back(event);
   return event;

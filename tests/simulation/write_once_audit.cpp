@@ -87,10 +87,10 @@ void Auditor::check_holds_partitions(const ClaimResult& result, const Caller& ca
 }
 
 void Auditor::check_handed_out(const Account& account, const std::set<std::int64_t>& taken, const Caller& caller,
-                               std::uint64_t begun) const {
+                               std::uint64_t begun, Timestamp earliest) const {
   demand(account.ended_at == 0 || account.ended_at > begun, "claim", about(account, " was handed out, but is settled"));
   const auto is_awaited = [&](const Account& one) {
-    return !one.acknowledged && !one.excused && !taken.contains(one.id);
+    return !one.acknowledged && !one.excused && !taken.contains(one.id) && !one.steps_aside(earliest);
   };
   demand(scenario_.ordering == Ordering::none || accounts_.find_before(account, is_awaited) == nullptr, "order",
          about(account, " was handed out before an earlier one of its aggregate was delivered"));
@@ -104,7 +104,7 @@ void Auditor::check_handed_out(const Account& account, const std::set<std::int64
 }
 
 void Auditor::handed_out(const ClaimRequest& request, const ClaimResult& result, const Caller& caller,
-                         std::uint64_t begun) {
+                         std::uint64_t begun, Timestamp earliest) {
   demand(result.events.size() <= request.limit, "claim", [] { return "more events than asked for"; });
   std::set<std::int64_t> taken;
   for (const Event& event : result.events) {
@@ -112,7 +112,8 @@ void Auditor::handed_out(const ClaimRequest& request, const ClaimResult& result,
     attempts_[claim] = {.due = event.next_retry_time, .outcome = {}, .failures = event.retry_count};
     Account* account = accounts_.find(event.id);
     if (account == nullptr) continue;  // The event was dropped or purged during the call.
-    check_handed_out(*account, taken, caller, begun);
+    check_handed_out(*account, taken, caller, begun, earliest);
+    note_passed(*account, earliest);
     taken.insert(event.id);
     if (account->claims < event.version) {
       demand(!account->due, "claim", about(*account, " has a due time, and was handed out without a claim"));

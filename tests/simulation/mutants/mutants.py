@@ -20,6 +20,7 @@ LIMITS = "core/src/relay/flow_limits.cpp"
 POLICY = "core/src/retry_policy.cpp"
 LIFECYCLE = "core/src/lifecycle.cpp"
 SELECTION = "core/include/waybill/detail/claim_selection.hpp"
+MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
 LOGIC = "core/src/store/store_logic.cpp"
 STATEMENT = "backends/src/common/statements.cpp"
@@ -31,8 +32,9 @@ SETTLEMENTS = "core/src/write_once/settlements.cpp"
 SHARED = "core/src/write_once/shared.cpp"
 
 # The histories in which a fault is sought, as conditions in C++ on the scenario `one` and its `first` destination.
-CLAIMS = "one.has_faults() && !one.write_once && !one.has_preset()"
+CLAIMS = "one.has_faults() && !one.write_once && one.is_tuned()"
 ORDERED = "one.ordering == Ordering::aggregate && one.traffic.aggregates <= 8 && one.traffic.events > 20"
+SCHEDULED = f"{ORDERED} && one.traffic.delayed == 150"
 BATCHES_BREAK = f"{CLAIMS} && first.slots == 0 && one.faults.breaks >= 50"
 CLOCK_STEPS = f"{CLAIMS} && one.faults.clock_steps != 0"
 LEASES_RUN_OUT = f"{CLAIMS} && one.lease == 3s && one.faults.delay >= 10 && one.faults.slow >= 20"
@@ -48,9 +50,9 @@ QUICK_BACKLOG = (f"{WINDOWS} && one.routes == 1 && first.slots == 16 && first.re
                  "first.receiver.has_only_outages() && one.store_takes < 1ms && one.traffic.delayed == 0 && "
                  "one.traffic.shape == Traffic::Shape::backlog && one.traffic.aggregates > 100 && "
                  "one.traffic.length <= 30s")
-OUTAGES = ("!one.has_faults() && one.has_preset() && first.receiver.has_only_outages() && "
+OUTAGES = ("!one.has_faults() && !one.is_tuned() && first.receiver.has_only_outages() && "
            "!first.receiver.outages.empty()")
-LIMITED = ("!one.has_faults() && one.has_preset() && first.slots == 16 && one.traffic.aggregates > 100 && "
+LIMITED = ("!one.has_faults() && !one.is_tuned() && first.slots == 16 && one.traffic.aggregates > 100 && "
            "one.traffic.shape == Traffic::Shape::backlog && first.receiver.capacity.kind")
 
 
@@ -102,13 +104,27 @@ MUTANTS = [
              "return (MUTANT || is_claimable(state, input.now)) &&")],
            [("next_retry_time <= ?1 AND (next_retry_time, id)", "?1 = ?1 AND (next_retry_time, id)")]),
     Mutant("order is not kept by claims", "order", "memory sqlite",
-           [(SELECTION, "if (request_.ordering ==", "if (!MUTANT && request_.ordering ==")],
-           [("AND id > ?3 AND id < ?4", "AND id > ?3 AND id < ?4 AND ?3 < 0")]),
+           [(SELECTION, " head_of(table_.unsettled_beside(id)) !=",
+             " !MUTANT && head_of(table_.unsettled_beside(id)) !=")],
+           [("AND id > ?4 AND id < ?5", "AND id > ?4 AND id < ?5 AND ?4 < 0")]),
+    Mutant("a scheduled event holds its aggregate before it is due", "missed", "memory sqlite",
+           [(MEMORY, "table.order_as_of(at);", "table.order_as_of(at + std::chrono::hours{MUTANT});")],
+           [("SELECT {holds} FROM", "SELECT 1 FROM")], among=f"{SCHEDULED} && !one.write_once"),
+    Mutant("a scheduled event is passed although it is due", "order", "memory sqlite",
+           [(SELECTION, "bool is_passed(std::int64_t id) const {",
+             "bool is_passed(std::int64_t id) const {\n    if (MUTANT && is_scheduled(table_.at(id))) return true;")],
+           [("SELECT {holds} FROM", "SELECT NOT {scheduled} FROM")], among=f"{SCHEDULED} && !one.write_once"),
+    Mutant("a scheduled event goes beside one that has passed it", "order", "memory sqlite",
+           [(SELECTION, "&& was_overtaken(event))", "&& !MUTANT && was_overtaken(event))"),
+            (SCANNER, "&& holding_.was_overtaken(", "&& !MUTANT && holding_.was_overtaken(")],
+           among=f"{SCHEDULED} && !one.write_once && first.receiver.usual >= 1s"),
+    Mutant("with write-once, a scheduled event is passed although it is due", "order",
+           code=[(QUEUE, "!scheduled_.empty() &&", "!MUTANT && !scheduled_.empty() &&")],
+           among=f"{SCHEDULED} && one.write_once"),
     Mutant("a dead event does not block its aggregate", "order", "memory sqlite",
            [(SELECTION, "return request_.dead_head == DeadHead::skip &&",
              "return (MUTANT || request_.dead_head == DeadHead::skip) &&"),
-            (SCANNER, "const bool skip = request_->dead_head",
-             "const bool skip = MUTANT || request_->dead_head")],
+            (SCANNER, "request_->dead_head == DeadHead::block", "!MUTANT && request_->dead_head == DeadHead::block")],
            among=f"{CLAIMS} && {ORDERED} && one.dead_head == DeadHead::block"),
     Mutant("an event that failed twice is never claimed again", "missed shares", "memory sqlite",
            [(SELECTION, "if (take(id)) {",
@@ -153,8 +169,9 @@ MUTANTS = [
     Mutant("jitter makes retries earlier", "retry time",
            code=[(POLICY, "return plain + Duration{", "return plain + (MUTANT ? -1 : 1) * Duration{")]),
     Mutant("Retry-After is not heard", "retry time", seed=1138,
-           code=[(POLICY, "std::max(delay(failures, random), wish)",
-                  "std::max(delay(failures, random), MUTANT ? Duration{0} : wish)")]),
+           code=[(POLICY, "limit), wish)", "limit), MUTANT ? Duration{0} : wish)")]),
+    Mutant("five attempts are over within seconds", "retry time", among="one.has_faults() && !one.is_tuned()",
+           code=[(POLICY, "if (limit > 1 &&", "if (!MUTANT && limit > 1 &&")]),
     Mutant("the heartbeat extends one lease only", "heartbeat",
            code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")],
            among=UNHINDERED),
