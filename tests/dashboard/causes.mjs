@@ -25,7 +25,8 @@ async function deliverTo() {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${server.address().port}`;
-  const words = ["relay", "--store", "sqlite:events.db", `--to=github.pull*=${url}/pulls`, `--to=github.*=${url}/rest`];
+  const routes = [`--to=github.pull*=${url}/pulls?reject_on=500`, `--to=github.*=${url}/rest?reject_on=422`];
+  const words = ["relay", "--store", "sqlite:events.db", ...routes];
   const relay = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
   const ended = once(relay, "exit");
   const stop = async () => {
@@ -129,7 +130,6 @@ export async function badMorning(context) {
       aggregate_id: String(1000 + at),
       event_type: `KIND_${at % 10}`,
       topic: at % 3 ? "github.pull_request" : "github.issues",
-      max_retry_count: 1,
     });
   waybill("cancel", ["--status", "dead"]);
   put(Array.from({ length: 420 }, made));
