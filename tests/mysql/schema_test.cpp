@@ -161,6 +161,7 @@ TEST_CASE_METHOD(OnPrivateServers, "init converts a table that the seed's own st
       "publish_channel, event_payload) VALUES (1234567890123, 'old', 'ORDER', '1', 'ORDER_CREATED', 'shop', 'MQ', "
       "'{}')");
   options.convert = true;
+  options.text_payload = fresh.text_payload;
   options.time_zone = "UTC";
   const auto store = open_mysql(creating(options));
   if (!with_indexes) CHECK(shape_of(options) == shape_of(fresh));

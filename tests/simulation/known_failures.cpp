@@ -18,7 +18,7 @@ constexpr std::array kKnown{
                  [](const Scenario& all, const DestinationPlan&) {
                    return all.ordering == Ordering::none && all.traffic.aggregates_with_followers() > 0;
                  },
-                 361}};
+                 315}};
 
 }  // namespace
 
