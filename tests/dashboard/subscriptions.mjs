@@ -130,7 +130,7 @@ export async function receiverThatStaysDown(context) {
 
 export async function deadDelivery() {
   waybill("subscriptions", ["add", "books", "--to", "exec:false", "--topic", "books.*", "--attempts", "1"]);
-  put([event(902, { topic: "books.due" })]);
+  put([event(902, { topic: "books.due", aggregate_id: "902" })]);
   waybill("relay", ["--drain", "--to", "books.*=subscriptions:", "--allow-destination", "exec:false"]);
   const page = await open("#/event/E902");
   await see(page, ".outlook", /dead.*has not reached books \(dead\)/);
