@@ -92,6 +92,7 @@ bool does_preset_set_rule(const RuleSpec& spec, const StoreTraits& store) {
 std::string_view preset_value(const RuleSpec& spec, std::string_view preset, const StoreTraits& store) {
   if (spec.name == "retry" && store.has_own_attempt_limit) return kFiveAttemptRetryPolicy;
   if (!does_preset_set_rule(spec, store)) return {};
+  if (spec.name == "batch" && store.spares_flash) return spec.device;  // The profile spares memory too.
   return preset == "device" ? spec.device : spec.production;
 }
 

@@ -307,16 +307,17 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
   std::string first_notes;
   const std::string any_init = source_table_entry(driver, message.delivery_table).name;
   for (const std::string table : {kOutboxName, kJobsName})
-    first_notes +=
-        first_note_sql(note_name_for(driver, table, notes::kRules), first_rules.of(table), any_init, table) +
-        first_note_sql(note_name_for(driver, table, notes::kFormerAttempts), former_attempts_note({}), any_init, table);
+    first_notes += first_note_sql(*driver.dialect, note_name_for(driver, table, notes::kRules), first_rules.of(table),
+                                  any_init, {table + "_archive", table}) +
+                   first_note_sql(*driver.dialect, note_name_for(driver, table, notes::kFormerAttempts),
+                                  former_attempts_note({}), any_init, {table});
   std::string text(driver.text(kFunctionsScriptName));
   text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
           "\n\n" + served(message);
   if (!chosen || chosen->table == message.table) return first_notes + render(text);
   const DeliveryTablesPlan plan(connect(), *chosen);
-  first_notes += first_note_sql(plan.rules_note_name(driver), first_rules.of_users_table,
-                                source_table_entry(driver, plan.model.delivery_table).name, plan.failed_rows());
+  first_notes += first_note_sql(*driver.dialect, plan.rules_note_name(driver), first_rules.of_users_table,
+                                source_table_entry(driver, plan.model.delivery_table).name, {plan.failed_rows()});
   text += plan.script + "\n\n";
   if (plan.copies)
     for (const std::string& statement : plan.copies->creation_script()) text += statement + ";\n\n";

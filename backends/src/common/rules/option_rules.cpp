@@ -84,6 +84,7 @@ FirstRules OptionRules::first_rules(const std::string& file, Timestamp now) cons
   const std::string preset = preset_.empty() ? "production" : preset_;
   const auto of = [&](const std::optional<TableModel>& table) {
     const StoreTraits traits{.file = file,
+                             .spares_flash = url_values_.contains("profile") && url_values_.at("profile") == "device",
                              .has_existing_table = table.has_value(),
                              .has_own_attempt_limit = table && has_own_attempt_limit(*table)};
     RuleValues changes = table == table_ ? changes_by_init({}, true, traits) : RuleValues{};

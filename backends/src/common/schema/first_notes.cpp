@@ -1,6 +1,7 @@
 #include "common/schema/first_notes.hpp"
 
 #include "common/adopted/adopted_columns.hpp"
+#include "common/dialect.hpp"
 #include "waybill/detail/text.hpp"
 
 namespace waybill::backends {
@@ -31,13 +32,20 @@ FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& m
           detail::parse_number<std::int64_t>(note.value_or("")).value_or(INT64_MAX)};
 }
 
-std::string first_note_sql(const std::string& name, const std::string& value, const std::string& unless_note,
-                           const std::string& unless_rows_in) {
+std::string first_note_sql(const Dialect& dialect, const std::string& name, const std::string& value,
+                           const std::string& unless_note, const std::vector<std::string>& unless_rows_in) {
   const auto literal = [](const std::string& text) { return enclosed(text, '\''); };
-  return "INSERT INTO waybill_note (name, value)\nSELECT " + literal(name) + ", " + literal(value) +
-         "\nFROM (SELECT 1 AS one) AS once\nWHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN (" +
-         literal(name) + ", " + literal(unless_note) + "))" +
-         (unless_rows_in.empty() ? "" : "\n  AND NOT EXISTS (SELECT 1 FROM " + unless_rows_in + ")") + ";\n\n";
+  // The retry policy has a semicolon, and many programs split a script at each.
+  const std::string escaped = replaced_everywhere(value, ";", "<semicolon>");
+  const std::string text =
+      escaped == value ? literal(value)
+                       : "replace(" + literal(escaped) + ", '<semicolon>', " + dialect.text_from_hex("3B") + ")";
+  std::string sql = "INSERT INTO waybill_note (name, value)\nSELECT " + literal(name) + ", " + text +
+                    "\nFROM (SELECT 1 AS one) AS once\nWHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN (" +
+                    literal(name) + ", " + literal(unless_note) + "))";
+  for (const std::string& from : unless_rows_in)
+    if (!from.empty()) sql += "\n  AND NOT EXISTS (SELECT 1 FROM " + from + ")";
+  return sql + ";\n\n";
 }
 
 }  // namespace waybill::backends

@@ -36,10 +36,11 @@ struct FirstRules {
 [[nodiscard]] FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& model,
                                                             const std::optional<std::string>& note);
 
-/// Returns an INSERT of a note for `init --print-sql`, which does nothing if the note `unless_note` exists or the FROM
-/// clause `unless_rows_in` (if there is one) finds rows. A client may go on after an error, so the script can't count
-/// on failing where the tables exist.
-[[nodiscard]] std::string first_note_sql(const std::string& name, const std::string& value,
-                                         const std::string& unless_note, const std::string& unless_rows_in);
+/// Returns an INSERT of a note for `init --print-sql`, which does nothing if the note `unless_note` exists or one of
+/// the FROM clauses `unless_rows_in` finds rows. A client may go on after an error, so the script can't count on
+/// failing where the tables exist.
+[[nodiscard]] std::string first_note_sql(const Dialect& dialect, const std::string& name, const std::string& value,
+                                         const std::string& unless_note,
+                                         const std::vector<std::string>& unless_rows_in);
 
 }  // namespace waybill::backends

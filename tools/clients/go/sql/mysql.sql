@@ -225,9 +225,10 @@ INSERT IGNORE INTO waybill_schema (version, name)
 VALUES (9, '0009_deleted_time');
 
 INSERT INTO waybill_note (name, value)
-SELECT 'rules', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"},"write-once":{"origin":"preset","value":"yes"}}'
+SELECT 'rules', replace('{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h<semicolon>attempts=40"},"write-once":{"origin":"preset","value":"yes"}}', '<semicolon>', CONVERT(X'3B' USING utf8mb4))
 FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event_archive)
   AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
 
 INSERT INTO waybill_note (name, value)
@@ -237,9 +238,10 @@ WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts', '
   AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
 
 INSERT INTO waybill_note (name, value)
-SELECT 'rules of biz_message_event', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"}}'
+SELECT 'rules of biz_message_event', replace('{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h<semicolon>attempts=40"}}', '<semicolon>', CONVERT(X'3B' USING utf8mb4))
 FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event_archive)
   AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
 INSERT INTO waybill_note (name, value)

@@ -241,9 +241,10 @@ INSERT INTO waybill_schema (version, name, applied)
 VALUES (8, '0008_attempt', unixepoch() * 1000000);
 
 INSERT INTO waybill_note (name, value)
-SELECT 'rules', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"},"write-once":{"origin":"preset","value":"yes"}}'
+SELECT 'rules', replace('{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h<semicolon>attempts=40"},"write-once":{"origin":"preset","value":"yes"}}', '<semicolon>', CAST(X'3B' AS TEXT))
 FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_outbox_event_archive)
   AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
 
 INSERT INTO waybill_note (name, value)
@@ -253,9 +254,10 @@ WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts', '
   AND NOT EXISTS (SELECT 1 FROM biz_outbox_event);
 
 INSERT INTO waybill_note (name, value)
-SELECT 'rules of biz_message_event', '{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h;attempts=40"}}'
+SELECT 'rules of biz_message_event', replace('{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h<semicolon>attempts=40"}}', '<semicolon>', CAST(X'3B' AS TEXT))
 FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('rules of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event_archive)
   AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
 INSERT INTO waybill_note (name, value)

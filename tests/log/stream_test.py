@@ -1,0 +1,27 @@
+"""The steady stream of tests/brokers, through a log source that joins in the middle of it."""
+
+import json
+import sys
+import unittest
+from pathlib import Path
+
+from case import FILE, Case
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "brokers"))
+from stream import faults_of_stream  # noqa: E402
+
+
+class Stream(Case):
+    def test_source_with_a_plain_url_joins_a_steady_stream_in_the_middle(self):
+        received = self.folder / "received"
+
+        def join():
+            with received.open("w") as file:
+                self.start("relay", "--from", self.url(), "--store", FILE, "--to", "stdout:", stdout=file)
+            return lambda: [json.loads(line)["data"]["n"] for line in received.read_bytes().split(b"\n")[:-1]]
+
+        self.assertEqual(faults_of_stream(self.insert, join, self.log), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
