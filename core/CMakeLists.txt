@@ -17,8 +17,8 @@ waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deli
 waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
   runner_registration
   stop_on_signals subscription_runner connection_pool shared_connections)
-waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
-  manual_change search verdict late_retention subscription_deliveries handover)
+waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups
+  health holdups losses manual_change search verdict late_retention subscription_deliveries handover)
 waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
   source_notes late_cancel_detector)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)

@@ -73,7 +73,8 @@ class Auditor {
   void handing_back(std::span<const Settlement> settlements, Timestamp now);
   void handed_back(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
   /// A heartbeat was answered.
-  void kept(std::span<const Token> tokens, std::span<const SettleStatus> statuses, Timestamp now) const;
+  void kept(std::span<const Token> tokens, std::span<const SettleStatus> statuses, std::uint64_t begun,
+            Timestamp now) const;
   void gone(const Caller& caller);
 
   // When faults are over.

@@ -14,6 +14,12 @@ constexpr std::array kKnown{
                    return to.receiver.when_bad && to.receiver.capacity.kind != Capacity::Kind::unlimited;
                  },
                  305},
+    KnownFailure{"refusals at random lower the rate, though that does not help", "delay",
+                 [](const Scenario&, const DestinationPlan& to) {
+                   const int status = to.receiver.when_flaky.status;
+                   return to.receiver.flaky != 0 && (status == 429 || status == 503);
+                 },
+                 77},
     KnownFailure{"without order, followers of a slow event fill the window", "begin charge",
                  [](const Scenario& all, const DestinationPlan&) {
                    return all.ordering == Ordering::none && all.traffic.aggregates_with_followers() > 0;

@@ -36,9 +36,9 @@ class WatchedConnection final : public ForwardingRepository {
   }
 
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override {
-    const Timestamp begun = world_.clock->now();
+    const Start begun{world_.auditor.moment(), world_.clock->now()};
     std::vector<SettleStatus> statuses = inner_->extend(tokens, lease);
-    audit([&] { world_.auditor.kept(tokens, statuses, std::min(begun, world_.clock->now())); });
+    audit([&] { world_.auditor.kept(tokens, statuses, begun.moment, std::min(begun.time, world_.clock->now())); });
     return statuses;
   }
 

@@ -160,11 +160,13 @@ void Auditor::handed_back(std::span<const Settlement> settlements, std::span<con
   }
 }
 
-void Auditor::kept(std::span<const Token> tokens, std::span<const SettleStatus> statuses, Timestamp now) const {
+void Auditor::kept(std::span<const Token> tokens, std::span<const SettleStatus> statuses, std::uint64_t begun,
+                   Timestamp now) const {
   for (std::size_t at = 0; at < tokens.size(); ++at) {
     const auto one = unclaimed_.find(key_of(tokens[at]));
     if (one == unclaimed_.end() || one->second.settling || !is_sound_since(one->second.caller, one->second.since))
       continue;
+    if (one->second.since > begun) continue;  // It was given back during the call, and handed out with the same token.
     const auto account = accounts_.all().find(tokens[at].id);
     if (account == accounts_.all().end() || !is_new(account->second)) continue;
     const Lease& lease = leases_.at(one->second.caller.program);

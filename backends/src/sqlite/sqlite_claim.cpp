@@ -42,7 +42,12 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
   writes_ = writes;
   odd_.clear();
   units_unsure_ = units_unsure_ && statements_.texts().is_outbox() && !put_due_times_in_units(statements_, now);
-  return run_passes(request, now);
+  try {
+    return run_passes(request, now);
+  } catch (const StorageError& error) {
+    if (error.code() == ErrorCode::schema) order_index_.forget();  // A tool may have rebuilt the table without it.
+    throw;
+  }
 }
 
 bool ClaimScanner::begin_passes() {
@@ -64,8 +69,11 @@ void ClaimScanner::end_passes() {
     result_.more = true;
   }
   // A walk takes several claims, and no wake-up tells of a commit that came between two of them.
-  if (!result_.more)
-    result_.rescan_in = std::exchange(timed_changed_, false) ? Duration{0} : cursor_.sweep_due_in(now_);
+  // Only a claim that takes new events sweeps them, so any other would find the sweep due again and again.
+  if (!result_.more && std::exchange(timed_changed_, false))
+    result_.rescan_in = Duration{0};
+  else if (!result_.more && takes_new_)
+    result_.rescan_in = cursor_.sweep_due_in(now_);
   if (result_.events.size() < request_->limit)
     result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
   std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });

@@ -33,6 +33,7 @@ class OrderIndex {
   void note_created() noexcept {
     known_index_ = std::exchange(wants_full_index_, false) ? KnownIndex::full : KnownIndex::partial;
   }
+  void forget() noexcept { known_index_ = KnownIndex::none; }
   void ask_for_whole() noexcept { wants_full_index_ = true; }
 
   /// Returns whether idx_outbox_order exists. Call it in the claim's transaction, since another connection may have

@@ -5,7 +5,6 @@
 #include "admin/holdups.hpp"
 
 #include <algorithm>
-#include <cmath>
 #include <map>
 #include <utility>
 
@@ -32,10 +31,6 @@ constexpr std::size_t kMaxAggregatesQueried = 50;
 constexpr std::string_view kEventSentenceSubject = "it ";
 
 std::string event_sentence(const char* predicate) { return std::string{kEventSentenceSubject} + predicate; }
-
-std::string destination_title(const DestinationHealth& one) {
-  return (one.is_subscription ? "subscription " : "") + one.name;
-}
 
 bool is_blocked_by_dead_events(const RouteState& route) {
   return route.ordering == Ordering::aggregate && route.dead_head == DeadHead::block;
@@ -69,6 +64,15 @@ void reword_for_all_events(Problem& problem, const DestinationHealth& destinatio
 std::size_t max_aggregates_to_query(IEventRepository& store) {
   IWriteOnceTable* const table = store.services().write_once_table();
   return table != nullptr && table->is_index_deferred() ? 0 : kMaxAggregatesQueried;
+}
+
+/// Adds the sample's events of the same aggregate, and keeps those before `event`, by their ids.
+void add_earlier_of_aggregate(const Event& event, std::span<const Event> sample, std::vector<Event>& events) {
+  std::copy_if(sample.begin(), sample.end(), std::back_inserter(events), [&](const Event& one) {
+    return one.aggregate_id == event.aggregate_id && one.aggregate_type == event.aggregate_type;
+  });
+  std::erase_if(events, [&](const Event& one) { return one.id >= event.id; });
+  std::sort(events.begin(), events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
 }
 
 }  // namespace
@@ -227,7 +231,10 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
   if (route.dead_head == DeadHead::block) filter.dead.reset();
   filter.aggregate_type = event.aggregate_type;
   filter.aggregate_id = event.aggregate_id;
+  const bool lacks_index = max_aggregates_to_query(store_) == 0;
+  if (lacks_index) filter.statuses = {Status::failed};  // The others are taken from the sample.
   std::vector<Event> events = store_.query(filter, {kMaxEventsReadPerAggregate, false, {}, false});
+  if (lacks_index) add_earlier_of_aggregate(event, backlog_sample(), events);
   events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
                events.end());
   std::erase_if(events, [&](const Event& one) { return !holds_aggregate(one, now_); });
@@ -374,76 +381,6 @@ void StoreInspector::add_blockage_problems(const subscribed::SubscriptionHealth&
   Problem& blocked = add(explain_ordering_wait(*subscription.blocker), subscription.blocked_count);
   blocked.is_sampled = subscription.may_have_more_blocked;
   reword_for_all_events(blocked, destination);
-}
-
-DestinationHealth with_derived_status(DestinationHealth one) {
-  if (one.state.failing_since) one.status = DestinationHealth::Status::failing;
-  if (one.state.down_since) one.status = DestinationHealth::Status::down;
-  if (one.paused) one.status = DestinationHealth::Status::paused;
-  return one;
-}
-
-DestinationHealth destination_health_of(RouteState route, std::uint64_t backlog) {
-  if (route.paused && !route.paused->down_since) route.destination.next_try.reset();
-  DestinationHealth one{
-      false,       route.name, route.pattern.to_string(), DestinationHealth::Status::up, backlog, route.destination,
-      route.paused};
-  if (route.target().find(':') == std::string::npos) one.label = route.target();
-  one.rate = route.rate;
-  one.expired = route.expired;
-  return with_derived_status(std::move(one));
-}
-
-// The branches are, in order: failing, paused by Waybill for `pause_after`, paused by an operator, and down at some
-// endpoints only. Waybill's own pause counts as down, so that `pause_after` silences no check.
-std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp now) {
-  const DestinationState& state = one.state;
-  const bool is_reached = !one.paused && !state.down_since && state.endpoints.empty();
-  if (is_reached && !state.failing_since) return std::nullopt;
-  Problem problem{Kind::down, one.name, one, state.down_since};
-  (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
-  problem.reason = state.last_error;
-  problem.until = state.next_try;
-  if (is_reached) {
-    problem.kind = Kind::failing;
-    problem.since = state.failing_since;
-    if (!state.failing_endpoint.empty()) problem.name += " (" + state.failing_endpoint + ")";
-  } else if (one.paused && one.paused->down_since) {
-    problem.since = one.paused->down_since;
-  } else if (one.paused) {
-    problem.kind = Kind::paused;
-    problem.since = one.paused->since;
-    problem.reason = one.paused->reason;
-  } else if (!state.down_since) {
-    const PausedEndpoint& first =
-        *std::min_element(state.endpoints.begin(), state.endpoints.end(),
-                          [](const PausedEndpoint& a, const PausedEndpoint& b) { return a.since < b.since; });
-    const std::size_t more = state.endpoints_paused - 1;
-    problem.name += " (" + first.name + (more > 0 ? " and " + std::to_string(more) + " more)" : ")");
-    problem.since = first.since;
-    problem.reason = first.error;
-    problem.until = first.next_try;
-  }
-  problem.detail = (one.is_subscription ? "subscription " : "") + problem.name + " is " +
-                   (one.paused ? pause_text(*one.paused)
-                               : std::string{to_string(problem.kind)} + " for " +
-                                     format_age(age_of(problem.since.value_or(now), now)) + ": " + problem.reason);
-  return problem;
-}
-
-std::optional<Problem> explain_rate_limit(const DestinationHealth& one, bool is_for_event) try {
-  if (one.rate.empty()) return std::nullopt;
-  const double seconds = static_cast<double>(one.backlog) / RateLimit::parse(one.rate).per_second();
-  if (!is_for_event && seconds <= 1) return std::nullopt;
-  Problem rate{Kind::rate, one.name, one};
-  (one.is_subscription ? rate.deliveries : rate.events) = one.backlog;
-  rate.reason = one.rate;
-  rate.detail = destination_title(one) + " takes at most " + one.rate;
-  if (!is_for_event)
-    rate.detail += ", so its backlog needs " + format_age(std::chrono::seconds{std::llround(seconds)}) + " or more";
-  return rate;
-} catch (const ConfigError&) {
-  return std::nullopt;  // A later release has recorded the rate in a syntax that this one can't read.
 }
 
 Problem unroutable_problem(std::uint64_t events, const std::vector<ChannelBacklog>& backlog, const RouteFilter& routes,

@@ -85,6 +85,8 @@ class StoreInspector {
   std::map<const RouteState*, std::vector<PartitionLease::Holder>> partition_holders_by_route_;
 };
 
+/// Returns its name for a sentence, which says if it is a subscription.
+[[nodiscard]] std::string destination_title(const DestinationHealth& one);
 /// Gives a route or a subscription the status `failing`, `down` or `paused` if its state says so.
 [[nodiscard]] DestinationHealth with_derived_status(DestinationHealth one);
 /// Describes a route without asking who serves it, so the status is never `no_relay`.

@@ -346,7 +346,8 @@ Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& o
   if (!needs_success_between_failures(event, settings))
     return std::max(retry_after, std::min(settings.retry_policy->delay(1, 0), kMaxUnchargedRetryDelay));
   const Duration delay = settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0);
-  return std::max(retry_after, outcome.kind == Kind::unavailable ? std::min(delay, kMaxUnchargedRetryDelay) : delay);
+  const bool is_needed_as_probe = outcome.kind == Kind::unavailable || is_failing();
+  return std::max(retry_after, is_needed_as_probe ? std::min(delay, kMaxUnchargedRetryDelay) : delay);
 }
 
 void FlowControl::extend_failure_run(const Event& event, const Outcome& outcome, FailureWeight weight,
