@@ -66,12 +66,11 @@ std::size_t max_aggregates_to_query(IEventRepository& store) {
   return table != nullptr && table->is_index_deferred() ? 0 : kMaxAggregatesQueried;
 }
 
-/// Adds the sample's events of the same aggregate, and keeps those before `event`, by their ids.
-void add_earlier_of_aggregate(const Event& event, std::span<const Event> sample, std::vector<Event>& events) {
-  std::copy_if(sample.begin(), sample.end(), std::back_inserter(events), [&](const Event& one) {
-    return one.aggregate_id == event.aggregate_id && one.aggregate_type == event.aggregate_type;
+/// Keeps the events that precede `event` in its aggregate, by their ids.
+void keep_earlier_of_aggregate(const Event& event, std::vector<Event>& events) {
+  std::erase_if(events, [&](const Event& one) {
+    return one.id >= event.id || one.aggregate_id != event.aggregate_id || one.aggregate_type != event.aggregate_type;
   });
-  std::erase_if(events, [&](const Event& one) { return one.id >= event.id; });
   std::sort(events.begin(), events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
 }
 
@@ -231,12 +230,17 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
   if (route.dead_head == DeadHead::block) filter.dead.reset();
   filter.aggregate_type = event.aggregate_type;
   filter.aggregate_id = event.aggregate_id;
-  const bool lacks_index = max_aggregates_to_query(store_) == 0;
-  if (lacks_index) filter.statuses = {Status::failed};  // The others are taken from the sample.
-  std::vector<Event> events = store_.query(filter, {kMaxEventsReadPerAggregate, false, {}, false});
-  if (lacks_index) add_earlier_of_aggregate(event, backlog_sample(), events);
-  events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
-               events.end());
+  std::vector<Event> events;
+  if (max_aggregates_to_query(store_) == 0) {
+    bool may_lack_some = false;
+    if (route.dead_head == DeadHead::block) events = read_blocking_dead_events(may_lack_some);
+    events.insert(events.end(), backlog_sample().begin(), backlog_sample().end());
+    keep_earlier_of_aggregate(event, events);
+  } else {
+    events = store_.query(filter, {kMaxEventsReadPerAggregate, false, {}, false});
+    events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
+                 events.end());
+  }
   std::erase_if(events, [&](const Event& one) { return !holds_aggregate(one, now_); });
   if (events.empty()) return std::nullopt;
   const auto blocker = std::find_if(events.begin(), events.end(), [&](const Event& one) { return is_blocker(one); });

@@ -102,7 +102,8 @@ MUTANTS = [
            [(SELECTION, "if (time > now_ ||", "if ((!MUTANT && time > now_) ||"),
             (LIFECYCLE, "return is_claimable(state, input.now) &&",
              "return (MUTANT || is_claimable(state, input.now)) &&")],
-           [("next_retry_time <= ?1 AND (next_retry_time, id)", "?1 = ?1 AND (next_retry_time, id)")]),
+           [("next_retry_time <= ?1 AND (next_retry_time, id)", "?1 = ?1 AND (next_retry_time, id)")],
+           among="one.ordering == Ordering::none"),  # With order, such an event has no place in its aggregate yet.
     Mutant("order is not kept by claims", "order", "memory sqlite",
            [(SELECTION, " head_of(table_.unsettled_beside(id)) !=",
              " !MUTANT && head_of(table_.unsettled_beside(id)) !=")],
