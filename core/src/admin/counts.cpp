@@ -44,7 +44,7 @@ std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, 
   // The smallest id may lie beyond the sample. Its time counts unless it may be that of a scheduled event.
   const auto is_timed = [](const Event& one) { return one.publish_status == Status::pending && one.next_retry_time; };
   const bool may_be_scheduled =
-      std::any_of(sample.begin(), sample.end(), is_scheduled) ||
+      std::any_of(sample.begin(), sample.end(), awaits_first_time) ||
       static_cast<std::size_t>(std::count_if(sample.begin(), sample.end(), is_timed)) >= admin::kBacklogSampleSize;
   std::optional<Timestamp> oldest = may_be_scheduled ? std::nullopt : counted;
   for (const Event& event : sample) {

@@ -1,6 +1,5 @@
 #include "common/schema/first_notes.hpp"
 
-#include "common/adopted/adopted_columns.hpp"
 #include "common/dialect.hpp"
 #include "waybill/detail/text.hpp"
 
@@ -28,7 +27,7 @@ FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& m
                                               const std::optional<std::string>& note) {
   if (note == kNoRows || (model && has_own_attempt_limit(*model))) return {};
   // An INSERT into the job queue got 3, and an append 5.
-  return {model && is_message_table(*model) ? std::vector{3, 5} : std::vector{5},
+  return {model && model->table == kJobsName ? std::vector{3, 5} : std::vector{5},
           detail::parse_number<std::int64_t>(note.value_or("")).value_or(INT64_MAX)};
 }
 
