@@ -2,25 +2,27 @@
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
-waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint error event event_no
-  janitor lifecycle limits long_texts memory_budget options origin owner product_layouts
-  published quoting redaction retry_policy routing shared_library snowflake subscription_tables table_model text_file
-  time url wait wording writer_findings)
-waybill_sources_in(waybill_core src/store ages claim_selector clock_watch default_services event_repository store_logic
-  store_services)
-waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
+waybill_sources_in(waybill_core src/base error memory_budget owner quoting shared_library text_file time wording)
+waybill_sources_in(waybill_core src/url database_url driver_options options redaction url)
+waybill_sources_in(waybill_core src/event endpoint event event_no lifecycle limits long_texts origin published
+  retry_policy routing snowflake wait)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
-waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher
-  flow_control flow_limits gate lease outage_note outage_watch outcome_settler partition_lease rate_limit relay
-  route_window throttle type_filter window window_invariants)
+waybill_sources_in(waybill_core src/store ages appender change_log claim_selector clock_watch default_services
+  event_repository json_note lease partition_lease product_layouts store_logic store_services subscription_tables
+  table_model writer_findings)
+waybill_sources_in(waybill_core src/flow delivery_policy destination_flow flow_control flow_limits gate outage_note
+  outage_watch rate_limit type_filter)
+waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch dispatcher outcome_settler
+  relay route_window throttle window window_invariants)
 waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
   runner_registration
   stop_on_signals subscription_runner connection_pool shared_connections)
 waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups
-  health holdups losses manual_change search verdict late_retention subscription_deliveries handover)
-waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
-  source_notes late_cancel_detector)
+  health holdups janitor late_cancel_detector losses manual_change route_commands search verdict late_retention
+  subscription_deliveries handover)
+waybill_sources_in(waybill_core src/control known_sources operator_command_poller relay_list route_history route_state
+  source_notes)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
@@ -43,9 +45,9 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   activity counts cures explain_event health holdups inspection
-  verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner product_layouts redaction retry_policy stop_on_signals table_model text_file
-  runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
-  /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry /url /error /lease change_log
+  verdict losses manual_change delivery_policy janitor memory_budget outage_ owner product_layouts retry_policy stop_on_signals table_model text_file
+  runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
+  /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry json_note late_cancel_detector route_commands /error /lease change_log
   connection_pool late_retention subscription_deliveries handover age_limit)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)

@@ -2,7 +2,7 @@
 
 #include "engine/engine_fixture.hpp"
 #include "engine/gate_driver.hpp"
-#include "relay/outage_note.hpp"
+#include "flow/outage_note.hpp"
 
 namespace waybill::test {
 namespace {

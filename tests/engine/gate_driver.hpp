@@ -2,7 +2,7 @@
 // Plays a worker's part at a Gate without a relay, through the calls that RouteWindow, Throttle and OutcomeSettler
 // make.
 
-#include "relay/gate_state.hpp"
+#include "flow/gate_state.hpp"
 
 namespace waybill::test {
 

@@ -38,8 +38,8 @@ waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulat
 target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources relay/flow_control.cpp relay/flow_limits.cpp relay/gate.cpp store/event_repository.cpp lifecycle.cpp
-  relay/relay.cpp retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
+set(core_sources flow/flow_control.cpp flow/flow_limits.cpp flow/gate.cpp store/event_repository.cpp event/lifecycle.cpp
+  relay/relay.cpp event/retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
   relay/batch_sender.cpp relay/outcome_settler.cpp relay/route_window.cpp relay/window.cpp store/store_logic.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_waits.hpp sqlite/space/sqlite_buffer.cpp
   sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp sqlite/sqlite_writer.cpp

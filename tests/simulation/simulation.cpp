@@ -67,7 +67,7 @@ std::string report(const Scenario& scenario, const StoreKind& kind, const Violat
 
 }  // namespace waybill::simulation
 
-// See core/src/invariant.hpp. The history ends, and can be told.
+// See core/src/base/invariant.hpp. The history ends, and can be told.
 extern "C" [[gnu::visibility("default")]] void waybill_broken_invariant(const char* what) noexcept {
   using namespace waybill::simulation;
   if (current_world != nullptr) current_world->judge([what] { throw Violation{"invariant", what}; });

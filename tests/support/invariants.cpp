@@ -1,4 +1,4 @@
-// A program that defines this function has the engine check its invariants; see core/src/invariant.hpp.
+// A program that defines this function has the engine check its invariants; see core/src/base/invariant.hpp.
 
 #include <cstdio>
 #include <cstdlib>

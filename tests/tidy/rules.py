@@ -48,11 +48,11 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/sources/log_parsers/binlog_history_test.cpp": "backends/src/mysql/log/binlog_history.hpp",
                    "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
                    "tests/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
-                   "tests/engine/flow_control_fixture.hpp": "core/src/relay/flow_control.hpp",
-                   "tests/engine/gate_driver.hpp": "core/src/relay/gate_state.hpp",
+                   "tests/engine/flow_control_fixture.hpp": "core/src/flow/flow_control.hpp",
+                   "tests/engine/gate_driver.hpp": "core/src/flow/gate_state.hpp",
                    "tests/engine/age_limit_test.cpp": "core/src/relay/age_limit.hpp",
-                   "tests/engine/destination_flow_test.cpp": "core/src/relay/gate_state.hpp",
-                   "tests/engine/failure_run_test.cpp": "core/src/relay/outage_note.hpp",
+                   "tests/engine/destination_flow_test.cpp": "core/src/flow/gate_state.hpp",
+                   "tests/engine/failure_run_test.cpp": "core/src/flow/outage_note.hpp",
                    "tests/engine/window_parts_test.cpp": "core/src/relay/window.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
                    "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp"}
@@ -60,8 +60,8 @@ MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
 # The folders of core/src, from the bottom. One may include those of its own layer and of those below.
-LAYERS = (("codec", "driver_urls"), ("store",), ("relay", "process"), ("subscriptions", "write_once"),
-          ("control", "admin"), ("rules", "reconcile"), ("runner",), ("service",))
+LAYERS = (("base", "process"), ("url",), ("event", "codec"), ("store", "rules"), ("flow",), ("relay",),
+          ("subscriptions", "write_once"), ("control",), ("admin", "reconcile"), ("runner",), ("service",))
 # Users implement and wrap this interface. A new ability of stores goes into StoreServices.
 REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 22
 
@@ -83,7 +83,8 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp",
-             "detail/threads.hpp", "store/default_services.cpp")
+             "detail/threads.hpp", "store/default_services.cpp", "admin/late_cancel_detector.cpp",
+             "admin/route_commands.cpp")
 SUPPLIER_FOLDERS = ("core/src/runner/", "core/src/service/", "core/src/control/", "core/src/process/",
                     "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(
@@ -209,7 +210,7 @@ def _owner_of_private(source, name, paths):
 
 
 def check_layers(sources: list[Source]) -> Iterator[Finding]:
-    """In relay/ this covers public headers too: each belongs to the folder that has the source of its name."""
+    """In flow/ and relay/ this covers public headers too: each belongs to the folder with the source of its name."""
     height = {folder: number for number, folders in enumerate(LAYERS) for folder in folders}
     inside = [(source, *source.path.split("/")[2:]) for source in sources
               if re.fullmatch(r"core/src/\w+/[^/]+", source.path)]
@@ -220,7 +221,7 @@ def check_layers(sources: list[Source]) -> Iterator[Finding]:
             continue
         for line, name in includes(source):
             used = name.split("/")[0]
-            if used == "waybill" and folder == "relay":
+            if used == "waybill" and folder in ("flow", "relay"):
                 used = home.get(posixpath.basename(name).removesuffix(".hpp"), "")
             if height.get(used, 0) > height[folder]:
                 yield Finding(source.path, line, f"{folder}/ may not know {name}, since {used}/ is built on it")

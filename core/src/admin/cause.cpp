@@ -9,7 +9,7 @@
 #include <array>
 #include <string_view>
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
 #include "waybill/admin.hpp"
 
 namespace waybill {

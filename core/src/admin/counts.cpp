@@ -11,7 +11,7 @@
 #include <tuple>
 
 #include "admin/holdups.hpp"
-#include "queries.hpp"
+#include "store/queries.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/detail/store_services.hpp"

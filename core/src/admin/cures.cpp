@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
 #include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/health.hpp"

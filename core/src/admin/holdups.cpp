@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "control/relay_registration.hpp"
-#include "queries.hpp"
+#include "store/queries.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/store_services.hpp"

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "control/json_note.hpp"
-#include "utf8.hpp"
+#include "base/utf8.hpp"
+#include "store/json_note.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/removal_rules.hpp"
 #include "waybill/detail/store_services.hpp"

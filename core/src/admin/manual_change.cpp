@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <set>
 
+#include "admin/late_cancel_detector.hpp"
 #include "admin/search.hpp"
-#include "control/late_cancel_detector.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/unreadable_type.hpp"

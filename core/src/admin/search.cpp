@@ -7,9 +7,9 @@
 #include <array>
 #include <utility>
 
-#include "ascii.hpp"
-#include "queries.hpp"
+#include "base/ascii.hpp"
 #include "relay/age_limit.hpp"
+#include "store/queries.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/choice.hpp"

@@ -9,7 +9,7 @@
 #include <array>
 #include <cstdint>
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
 #include "codec/envelope.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"

@@ -13,10 +13,10 @@
 #include <type_traits>
 #include <vector>
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
+#include "base/utf8.hpp"
 #include "codec/envelope.hpp"
 #include "codec/json_object.hpp"
-#include "utf8.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/text.hpp"

@@ -8,9 +8,9 @@
 #include <bitset>
 #include <vector>
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
+#include "base/utf8.hpp"
 #include "codec/json_object.hpp"
-#include "utf8.hpp"
 #include "waybill/columns.hpp"
 #include "waybill/options.hpp"
 

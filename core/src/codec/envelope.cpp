@@ -11,8 +11,8 @@
 #include <array>
 #include <set>
 
-#include "ascii.hpp"
-#include "utf8.hpp"
+#include "base/ascii.hpp"
+#include "base/utf8.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"

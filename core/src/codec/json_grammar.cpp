@@ -1,9 +1,9 @@
 // This file checks JSON by RFC 8259's grammar, as the tables do: it allows numbers of any size and escapes for half a
 // surrogate pair. Both JSON libraries refuse those because they need each value, but a payload is only passed on.
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
+#include "base/utf8.hpp"
 #include "codec/quick_json.hpp"
-#include "utf8.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <set>
 
-#include "utf8.hpp"
+#include "base/utf8.hpp"
 #include "waybill/detail/byte_scan.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "ascii.hpp"
+#include "base/ascii.hpp"
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"

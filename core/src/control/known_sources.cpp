@@ -8,7 +8,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "control/json_note.hpp"
+#include "store/json_note.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/wording.hpp"
 

@@ -1,7 +1,6 @@
 #pragma once
 // The relay's side of `waybill pause`, `resume` and `try`. Those commands only write to the store, so each relay polls
 // for them and applies them to its gates. A Gate decides how many events may go to one route's destination.
-// route_commands.cpp implements both sides.
 
 #include <chrono>
 #include <cstdint>

@@ -25,9 +25,9 @@
 #include <random>
 #include <utility>
 
-#include "control/json_note.hpp"
+#include "base/utf8.hpp"
 #include "control/relay_registration.hpp"
-#include "utf8.hpp"
+#include "store/json_note.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/routing.hpp"
 #include "waybill/version.hpp"

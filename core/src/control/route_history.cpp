@@ -14,7 +14,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "control/json_note.hpp"
+#include "store/json_note.hpp"
 
 namespace waybill {
 namespace {

@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "ascii.hpp"
-#include "control/json_note.hpp"
-#include "noted_failing.hpp"
-#include "relay/flow_constants.hpp"
+#include "base/ascii.hpp"
+#include "flow/flow_constants.hpp"
+#include "flow/noted_failing.hpp"
+#include "store/json_note.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/redaction.hpp"

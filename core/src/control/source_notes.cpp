@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "control/json_note.hpp"
+#include "store/json_note.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"

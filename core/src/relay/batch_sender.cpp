@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "relay/failure.hpp"
+#include "flow/failure.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {

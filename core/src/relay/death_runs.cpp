@@ -2,7 +2,7 @@
 
 #include "waybill/death_runs.hpp"
 
-#include "utf8.hpp"
+#include "base/utf8.hpp"
 
 namespace waybill {
 namespace {

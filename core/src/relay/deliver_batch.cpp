@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "relay/failure.hpp"
+#include "flow/failure.hpp"
 #include "relay/window.hpp"
 #include "waybill/detail/shortest_try.hpp"
 

@@ -13,7 +13,7 @@
 #include <map>
 #include <utility>
 
-#include "relay/failure.hpp"
+#include "flow/failure.hpp"
 #include "relay/running.hpp"
 
 namespace waybill {

@@ -10,9 +10,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "relay/failure.hpp"
-#include "relay/gate_state.hpp"
-#include "utf8.hpp"
+#include "base/utf8.hpp"
+#include "flow/failure.hpp"
+#include "flow/gate_state.hpp"
 #include "waybill/detail/uncounted.hpp"
 #include "waybill/detail/write_once_table.hpp"
 

@@ -22,7 +22,7 @@
 #include <iterator>
 #include <utility>
 
-#include "invariant.hpp"
+#include "base/invariant.hpp"
 #include "relay/dispatcher.hpp"
 #include "relay/running.hpp"
 #include "relay/undelivered_log.hpp"

@@ -12,9 +12,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "relay/gate_state.hpp"
+#include "base/utf8.hpp"
+#include "flow/gate_state.hpp"
 #include "relay/running.hpp"
-#include "utf8.hpp"
 #include "waybill/detail/error_marks.hpp"
 
 namespace waybill {

@@ -3,7 +3,7 @@
 
 #include "relay/throttle.hpp"
 
-#include "relay/gate_state.hpp"
+#include "flow/gate_state.hpp"
 
 namespace waybill {
 

@@ -5,7 +5,7 @@
 #include <atomic>
 #include <map>
 
-#include "relay/flow_control.hpp"
+#include "flow/flow_control.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "utf8.hpp"
+#include "base/utf8.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/telemetry.hpp"
 #include "waybill/time.hpp"

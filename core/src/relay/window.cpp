@@ -15,9 +15,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "aggregate_hash.hpp"
-#include "invariant.hpp"
-#include "relay/failure.hpp"
+#include "base/invariant.hpp"
+#include "event/aggregate_hash.hpp"
+#include "flow/failure.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "invariant.hpp"
-#include "relay/failure.hpp"
+#include "base/invariant.hpp"
+#include "flow/failure.hpp"
 #include "relay/window.hpp"
 
 namespace waybill {

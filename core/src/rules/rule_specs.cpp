@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "utf8.hpp"
+#include "base/utf8.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/retry_policy.hpp"

@@ -11,9 +11,9 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "control/json_note.hpp"
+#include "base/utf8.hpp"
 #include "rules/ruled_options.hpp"
-#include "utf8.hpp"
+#include "store/json_note.hpp"
 #include "waybill/detail/background_maintenance.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/notes.hpp"

@@ -12,9 +12,9 @@
 #include <utility>
 
 #include "admin/holdups.hpp"
+#include "base/utf8.hpp"
 #include "control/known_sources.hpp"
-#include "relay/gate_state.hpp"
-#include "utf8.hpp"
+#include "flow/gate_state.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill {

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "relay/outage_note.hpp"
+#include "flow/outage_note.hpp"
 #include "rules/ruled_options.hpp"
 #include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"

@@ -13,8 +13,8 @@
 
 #include <algorithm>
 
+#include "flow/gate_state.hpp"
 #include "relay/age_limit.hpp"
-#include "relay/gate_state.hpp"
 #include "relay/running.hpp"
 #include "runner/predecessors.hpp"
 #include "service/address_check.hpp"

@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "queries.hpp"
+#include "store/queries.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/store_requests.hpp"
 

@@ -7,7 +7,7 @@
 #include <map>
 #include <tuple>
 
-#include "queries.hpp"
+#include "store/queries.hpp"
 #include "waybill/detail/ages.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/store_logic.hpp"

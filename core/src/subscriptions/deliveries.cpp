@@ -13,9 +13,9 @@
 #include <algorithm>
 #include <iterator>
 
-#include "../queries.hpp"
-#include "../relay/age_limit.hpp"
+#include "relay/age_limit.hpp"
 #include "scans.hpp"
+#include "store/queries.hpp"
 #include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {

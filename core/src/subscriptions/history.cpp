@@ -9,7 +9,7 @@
 #include <charconv>
 #include <numeric>
 
-#include "../utf8.hpp"
+#include "base/utf8.hpp"
 #include "fan_out_record.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/subscriptions.hpp"

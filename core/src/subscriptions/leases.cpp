@@ -17,8 +17,8 @@
 
 #include "deliveries.hpp"
 #include "fan_out.hpp"
-#include "noted_failing.hpp"
-#include "relay/gate_state.hpp"
+#include "flow/gate_state.hpp"
+#include "flow/noted_failing.hpp"
 #include "relay/running.hpp"
 #include "waybill/byte_budget.hpp"
 

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "invariant.hpp"
+#include "base/invariant.hpp"
 
 namespace waybill::subscribed {
 namespace {

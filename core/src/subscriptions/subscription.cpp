@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <array>
 
-#include "../ascii.hpp"
-#include "../utf8.hpp"
+#include "base/ascii.hpp"
+#include "base/secret.hpp"
+#include "base/utf8.hpp"
 #include "filter_index.hpp"
-#include "secret.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/detail/unreadable_type.hpp"

@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <mutex>
 
+#include "base/invariant.hpp"
 #include "deliveries.hpp"
 #include "fan_out.hpp"
-#include "invariant.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
 #include "relay/running.hpp"

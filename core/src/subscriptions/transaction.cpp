@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-#include "../utf8.hpp"
+#include "base/utf8.hpp"
 
 namespace waybill::subscribed {
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <unordered_map>
 
-#include "aggregate_hash.hpp"
+#include "event/aggregate_hash.hpp"
 #include "write_once/unwritten_rows.hpp"
 
 namespace waybill::write_once {

@@ -15,10 +15,10 @@ SETTLER = "core/src/relay/outcome_settler.cpp"
 BATCHES = "core/src/relay/batch_sender.cpp"
 WINDOW = "core/src/relay/window.cpp"
 ROUTE_WINDOW = "core/src/relay/route_window.cpp"
-FLOW = "core/src/relay/flow_control.cpp"
-LIMITS = "core/src/relay/flow_limits.cpp"
-POLICY = "core/src/retry_policy.cpp"
-LIFECYCLE = "core/src/lifecycle.cpp"
+FLOW = "core/src/flow/flow_control.cpp"
+LIMITS = "core/src/flow/flow_limits.cpp"
+POLICY = "core/src/event/retry_policy.cpp"
+LIFECYCLE = "core/src/event/lifecycle.cpp"
 SELECTION = "core/include/waybill/detail/claim_selection.hpp"
 MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
@@ -236,7 +236,7 @@ MUTANTS = [
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain",
            among=f"{CLOCK_STEPS} && !first.receiver.outages.empty()",
-           code=[("core/src/relay/gate.cpp", "behind > kMaxClockSkewBetweenWorkers",
+           code=[("core/src/flow/gate.cpp", "behind > kMaxClockSkewBetweenWorkers",
                   "!MUTANT && behind > kMaxClockSkewBetweenWorkers")]),
     Mutant("retries are not held in an outage", "waste", among=OUTAGES,
            code=[(FLOW, "if (!is_limiting_retries(settings)) return",

@@ -1,0 +1,113 @@
+// Parses, prints and validates a DeliveryPolicy: the settings for retries, rate limit, circuit breaker and the like
+// that routes and subscriptions have in common.
+
+#include "waybill/delivery_policy.hpp"
+
+#include <tuple>
+
+#include "base/ascii.hpp"
+#include "base/utf8.hpp"
+
+namespace waybill {
+namespace {
+
+/// Sums of such a duration and a point in time can't overflow.
+constexpr Duration kMaxPolicyDuration = std::chrono::days{36500};
+
+template <class Setting>
+std::string validated_setting_text(std::string_view text) {
+  if (!text.empty()) (void)Setting::parse(text);
+  return std::string{text};
+}
+
+bool parse_on_dead_is_cancel(std::string_view text) {
+  const std::string word = in_lower_case(text);
+  if (!word.empty() && word != "keep" && word != "cancel")
+    throw ConfigError("must be keep or cancel, not '" + std::string{text} + "'");
+  return word == "cancel";
+}
+
+/// DeliveryPolicy and Subscription have these members under the same names.
+template <class Owner>
+auto policy_members(Owner& owner) {
+  return std::tie(owner.retry, owner.rate, owner.breaker, owner.deadline, owner.cancel_dead, owner.pause_after);
+}
+
+}  // namespace
+
+BreakerOptions BreakerOptions::parse(std::string_view text) {
+  const std::size_t comma = text.find(',');
+  const Duration first = parse_duration(text.substr(0, comma)).value_or(Duration{0});
+  const Duration longest =
+      comma == std::string_view::npos ? first : parse_duration(text.substr(comma + 1)).value_or(Duration{0});
+  if (first <= Duration{0} || longest < first)
+    throw ConfigError("'" + utf8::for_message(text) +
+                      "' is no pause of a breaker; write the first and the longest one, such as 1s,30s");
+  return {first, longest, true};
+}
+
+std::optional<Duration> parse_policy_duration(std::string_view text) {
+  const std::optional<Duration> duration = parse_duration(text);
+  if (!text.empty() && (!duration || *duration <= Duration{0} || *duration > kMaxPolicyDuration))
+    throw ConfigError("'" + std::string{text} + "' is not a duration above 0, such as 10s, 12h or 30d");
+  return duration;
+}
+
+void DeliveryPolicy::set(std::string_view key, std::string_view text) {
+  if (key == "retry")
+    retry = validated_setting_text<RetryPolicy>(text);
+  else if (key == "rate")
+    rate = validated_setting_text<RateLimit>(text);
+  else if (key == "breaker")
+    breaker = validated_setting_text<BreakerOptions>(text);
+  else if (key == "on_dead")
+    cancel_dead = parse_on_dead_is_cancel(text);
+  else if (key == "deadline" || key == "pause_after")
+    (key == "deadline" ? deadline : pause_after) = parse_policy_duration(text);
+  else
+    throw ConfigError("a delivery policy has no setting '" + std::string{key} + "'");
+}
+
+std::string DeliveryPolicy::get(std::string_view key) const {
+  if (key == "retry") return retry;
+  if (key == "rate") return rate;
+  if (key == "breaker") return breaker;
+  if (key == "on_dead") return cancel_dead ? "cancel" : "keep";
+  if (key == "deadline" && deadline) return format_duration(*deadline);
+  return key == "pause_after" && pause_after ? format_duration(*pause_after) : "";
+}
+
+std::shared_ptr<Gate> DeliveryPolicy::make_gate() const {
+  return std::make_shared<Gate>(breaker_options(), rate.empty() ? RateLimit{} : RateLimit::parse(rate));
+}
+
+BreakerOptions DeliveryPolicy::breaker_options() const {
+  return breaker.empty() ? BreakerOptions{} : BreakerOptions::parse(breaker);
+}
+
+RetryPolicy DeliveryPolicy::retry_or(const RetryPolicy& by_default) const {
+  return retry.empty() ? by_default : RetryPolicy::parse(retry);
+}
+
+void require_valid(const DeliveryPolicy& policy) {
+  DeliveryPolicy copy;
+  for (const std::string_view key : DeliveryPolicy::kKeys) {
+    try {
+      copy.set(key, policy.get(key));
+    } catch (const ConfigError& error) {
+      throw ConfigError(std::string{key} + ": " + error.what());
+    }
+  }
+}
+
+DeliveryPolicy policy_of(const Subscription& subscription) {
+  DeliveryPolicy policy;
+  policy_members(policy) = policy_members(subscription);
+  return policy;
+}
+
+void set_policy(Subscription& subscription, const DeliveryPolicy& policy) {
+  policy_members(subscription) = policy_members(policy);
+}
+
+}  // namespace waybill
