@@ -11,10 +11,10 @@ waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope
 waybill_sources_in(waybill_core src/store ages appender change_log claim_selector clock_watch default_services
   event_repository json_note lease partition_lease product_layouts store_logic store_services subscription_tables
   table_model writer_findings)
-waybill_sources_in(waybill_core src/flow delivery_policy destination_flow flow_control flow_limits gate outage_note
-  outage_watch rate_limit type_filter)
-waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch dispatcher outcome_settler
-  relay route_window throttle window window_invariants)
+waybill_sources_in(waybill_core src/flow delivery_policy destination_flow flow_control flow_limits gate gate_runs
+  outage_note outage_watch rate_limit type_filter)
+waybill_sources_in(waybill_core src/relay age_limit batch_sender deliver_batch in_flight lane lane_settlements relay
+  pending_settlements window window_invariants)
 waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
   runner_registration
   stop_on_signals subscription_runner connection_pool shared_connections)
@@ -45,7 +45,7 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   activity counts cures explain_event health holdups inspection
-  verdict losses manual_change delivery_policy janitor memory_budget outage_ owner product_layouts retry_policy stop_on_signals table_model text_file
+  verdict losses manual_change delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
   runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
   /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry json_note late_cancel_detector route_commands /error /lease change_log
   connection_pool late_retention subscription_deliveries handover age_limit)

@@ -1,7 +1,7 @@
 // What a destination with several endpoints makes of its outcomes, at the edges that relays seldom reach.
 
 #include "engine/gate_driver.hpp"
-#include "flow/gate_state.hpp"
+#include "flow/outage_note.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
 
@@ -62,10 +62,11 @@ TEST_CASE_METHOD(WithEndpoints, "with 10,000 endpoints in trouble, these stay kn
   CHECK(flow.find_or_add(unit_of_topic("0")) == first);
 }
 
-TEST_CASE("a gate ignores the end of failures that were recorded for another kind of endpoint") {
+TEST_CASE("a gate ignores failures that were recorded for another kind of endpoint") {
   Gate gate;
-  LockedGate(gate).flow().find_or_add(unit_of_topic("orders"))->merge_stored_failure_run({kNow, kNow, true});
-  LockedGate(gate).end_failure_run({{.event_type = true}, {{}, "orders", {}}}, kNow);
+  const EndpointFailureRun own{unit_of_topic("orders"), {kNow, kNow, true}};
+  REQUIRE(gate.adopt_runs({own}));
+  CHECK_FALSE(gate.adopt_runs({own, {{{.event_type = true}, {{}, "orders", {}}}, {kNow - 1h, kNow, true}}}));
   CHECK(gate.state().failing_since == kNow);
 }
 
@@ -89,10 +90,9 @@ TEST_CASE("a worker is told to wait while a probe is under way, even if the prob
   report_to(gate, pass, std::vector{Outcome::unavailable("refused")}, kNow);
   const Timestamp later = kNow + 1s;
   REQUIRE(gate.next_time(later) == later);
-  {
-    const LockedGate locked(gate);
-    locked.whole_destination().note_delivery_start({}, true, later, locked.settings());
-  }
+  SenderLoad sender;
+  DeliveryTicket ticket;
+  REQUIRE(gate.begin({}, sender, 0, later, ticket) == Gate::Decision::begun);
   CHECK(gate.next_time(later) > later);
 }
 

@@ -175,20 +175,6 @@ TEST_CASE_METHOD(ManyEndpoints,
   CHECK(destination->delivered.size() == 1);
 }
 
-TEST_CASE_METHOD(ManyEndpoints,
-                 "five dead events in a row at one endpoint log a warning, even if other endpoints succeed") {
-  Relay relay = worker(*store);
-  for (int round = 0; round < 20; ++round) {
-    answers["wrong"] = round == 4 ? Outcome::delivered() : Outcome::rejected("400");
-    append_for("wrong", 1);
-    append_for("good", 1);
-    run_for(relay, 0s);
-    const auto tells_of_run = [](const std::string& line) { return line.find("in a row") != line.npos; };
-    REQUIRE(std::count_if(log.begin(), log.end(), tells_of_run) == (round < 9 ? 0 : 1));
-  }
-  CHECK(log.back() == "*: 5 events in a row are dead at topic=wrong (400)");
-}
-
 TEST_CASE_METHOD(ManyEndpoints, "the first dead event is logged at once, and those that follow are summed up") {
   Relay relay = worker(*store);
   answers["wrong"] = Outcome::rejected("400");

@@ -66,7 +66,7 @@ TEST_CASE_METHOD(WithStoredRun,
   store_runs({failing_now()});
   watch.follow({{"route:*", "*", gate, 1h}});
   look_for(1min);
-  CHECK(gate->is_failing());
+  CHECK(gate->state().failing_since);
   CHECK(log.empty());
 }
 

@@ -69,6 +69,9 @@ class Flowing {
     for (std::size_t load = 1; load <= 16; ++load) all.push_back(begin(fresh(), load));
     return all;
   }
+  [[nodiscard]] FailureCost cost_of(const Event& event, const Outcome& outcome, bool was_failing = false) const {
+    return flow.cost_of(event, outcome, {.was_failing = was_failing}, settings);
+  }
   [[nodiscard]] Limits limits() const {
     Limits all;
     flow.report_limits("", all);

@@ -105,7 +105,7 @@ TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after 
   const Event event = fresh();
   send(event, refusal(1h));
   const Timestamp end = now + 1h;
-  CHECK(flow.uncharged_retry_delay(event, refusal(1h), settings) < 1s);
+  CHECK(cost_of(event, refusal(1h)).delay < 1s);
   CHECK(flow.next_retries_at(now, settings) == end);
   CHECK(flow.claim_limit(now) == kUnlimited);
   const bool is_tried = GENERATE(false, true);
@@ -121,11 +121,11 @@ TEST_CASE_METHOD(Flowing, "an often refused event waits alone, and longer each t
   send_new(1);
   for (const Duration wait : {1500ms, 2250ms, 3375ms}) {
     send(bad, refusal());
-    CHECK(flow.uncharged_retry_delay(bad, refusal(), settings) == wait);
+    CHECK(cost_of(bad, refusal()).delay == wait);
   }
-  CHECK(flow.uncharged_retry_delay(bad, refusal(1min), settings) == 1min);
+  CHECK(cost_of(bad, refusal(1min)).delay == 1min);
   for (int count = 0; count < 40; ++count) send(bad, refusal());
-  CHECK(flow.uncharged_retry_delay(bad, refusal(), settings) == 5min);
+  CHECK(cost_of(bad, refusal()).delay == 5min);
   CHECK_FALSE(flow.down_since());
 }
 
@@ -173,7 +173,7 @@ TEST_CASE_METHOD(Flowing, "an event is not blamed for overload answers while oth
     send(unlucky, overload());
     send(lucky, Outcome::delivered());
   }
-  CHECK(flow.repeated_refusals_of(unlucky) == 0);
+  CHECK(cost_of(unlucky, overload()).repeated_refusals == 0);
 }
 
 TEST_CASE_METHOD(Flowing,
@@ -205,15 +205,15 @@ TEST_CASE_METHOD(Flowing,
 TEST_CASE_METHOD(Flowing,
                  "a failure counts as an attempt if it is the event's first, or another event has succeeded since") {
   const Outcome failure = Outcome::retry("HTTP 500");
-  CHECK(flow.attempts_to_charge(fresh(), failure, false, settings) == 1);
-  CHECK(flow.attempts_to_charge(fresh(), failure, true, settings) == 0);
+  CHECK(cost_of(fresh(), failure, false).attempts == 1);
+  CHECK(cost_of(fresh(), failure, true).attempts == 0);
   send_new(1);
   now += 1ms;
   const Event event = failed(fresh(), 1);
-  CHECK(flow.attempts_to_charge(event, failure, false, settings) == 0);
-  CHECK(flow.attempts_to_charge(failed(fresh(), 5), failure, false, settings) == 1);
+  CHECK(cost_of(event, failure, false).attempts == 0);
+  CHECK(cost_of(failed(fresh(), 5), failure, false).attempts == 1);
   send_new(1);
-  CHECK(flow.attempts_to_charge(event, failure, true, settings) == 1);
+  CHECK(cost_of(event, failure, true).attempts == 1);
   for (int count = 0; count < 3; ++count) send(failed(fresh(), 2), failure);
   CHECK(flow.condition() == DestinationCondition::suspect);
 }

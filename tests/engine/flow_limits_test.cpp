@@ -193,7 +193,7 @@ TEST_CASE_METHOD(Flowing, "the first overload answer in a batch neither lowers t
   refused.tried.supports_pacing = false;
   send_new(1);
   end(refused, overload());
-  CHECK(flow.repeated_refusals_of(refused.event) == 0);
+  CHECK(cost_of(refused.event, overload()).repeated_refusals == 0);
   CHECK(limits().empty());
 }
 

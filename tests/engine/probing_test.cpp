@@ -215,7 +215,7 @@ TEST_CASE_METHOD(Probed,
 TEST_CASE_METHOD(Probed, "new events are delivered promptly while poison events keep a destination marked as failing") {
   append_many(300, "bad");
   run_for(1h);
-  REQUIRE(gate->is_failing());
+  REQUIRE(gate->state().failing_since);
   // A single success may be a moment between two outages.
   for (const char* number : {"good", "better"}) {
     append({number});
@@ -223,7 +223,7 @@ TEST_CASE_METHOD(Probed, "new events are delivered promptly while poison events 
     CHECK(get(number).publish_status == Status::succeeded);
     run_for(1h);
   }
-  CHECK_FALSE(gate->is_failing());
+  CHECK_FALSE(gate->state().failing_since);
 }
 
 TEST_CASE_METHOD(Probed,

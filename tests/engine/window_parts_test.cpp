@@ -1,8 +1,9 @@
-// A window by itself, with its throttle and its measure of speed. window_test.cpp has windows within relays.
+// A window by itself, with its gate and its measure of speed. window_test.cpp has windows within relays.
 
 #include "relay/window.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
+#include "waybill/relay.hpp"
 
 namespace waybill::test {
 namespace {
@@ -12,10 +13,7 @@ using namespace std::chrono_literals;
 /// A window of four slots.
 class BareWindow {
  protected:
-  BareWindow() {
-    throttle.set_time_at_stopwatch_zero(kNow);
-    window.set_slots(4);
-  }
+  BareWindow() { window.set_sender(4); }
   /// Each name is both the aggregate and the topic of an event.
   [[nodiscard]] std::vector<Event> events_of(std::initializer_list<const char*> names) {
     std::vector<Event> events;
@@ -27,7 +25,8 @@ class BareWindow {
     return events;
   }
   void add(std::initializer_list<const char*> names, Duration start_deadline = Duration::max()) {
-    (void)window.add(events_of(names), {.budget_per_delivery = 10s, .start_deadline = start_deadline});
+    (void)window.add(events_of(names),
+                     {.budget_per_delivery = 10s, .start_deadline = start_deadline, .flow_time_at_zero = kNow});
   }
   void send(const char* name, const Outcome& outcome) {
     add({name});
@@ -40,8 +39,7 @@ class BareWindow {
 
   Duration now{0};
   Route route;
-  Throttle throttle{route};
-  Window window{[this] { return now; }, &throttle};
+  Window window{[this] { return now; }, route.gate.get(), &route.retry};
 
  private:
   std::int64_t last_id_{0};

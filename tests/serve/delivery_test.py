@@ -90,7 +90,7 @@ class Delivery(unittest.TestCase):
         self.world.put(event(n, n) for n in range(6))
         words = ("relay", "--to", self.rejecting, "--drain")
         log = self.world.waybill(*words).stderr
-        self.assertRegex(log, "5 events in a row are dead")
+        self.assertRegex(log, "more are dead: .*; --retry spreads attempts")
         command = re.findall("6 events died; `waybill (.*)`", log)[0]
         subprocess.run([WAYBILL, *shlex.split(command)], cwd=self.world.folder, check=True, capture_output=True)
         self.world.waybill(*words, "--fail-on-dead", status=3)

@@ -68,9 +68,8 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
 TEST_CASE_METHOD(WatchedStore, "a down route's next try is estimated from pauses in proportion to the outage") {
   const Timestamp down = plain->now() - 16s;
   RouteState route{{}, "*=test:", {down, down + 1s, "refused", down}, 30s};
-  route.has_proportional_pauses = true;
   const auto next_try = read_health(*plain, count_unfinished(*plain), {route}).routes.at(0).state.next_try;
-  // A pause is a fifth of the 16 seconds at most. With pauses that double, the next try would be at second 31.
+  // A pause is a fifth of the 16 seconds at most.
   CHECK(next_try >= down + 16s);
   CHECK(next_try < down + 20s);
 }

@@ -403,18 +403,6 @@ TEST_CASE_METHOD(Ruled, "a route stops being reported as failing once all its fa
   CHECK_FALSE(is_failing_after_a_run());
 }
 
-TEST_CASE_METHOD(Ruled, "a relay records that a down route's pauses double if the route has its own breaker") {
-  const bool has_breaker = GENERATE(false, true);
-  traits = plain->store_traits();
-  if (has_breaker) served().routes.at(0).policy.breaker = "1s,30s";
-  append_numbered({"A"});
-  answer = [](const Event&) { return Outcome::unavailable("refused"); };
-  (void)drain();
-  const RouteState route = saved_routes(*plain).value().at(0);
-  REQUIRE(route.destination.down_since.has_value());
-  CHECK(route.has_proportional_pauses == !has_breaker);
-}
-
 TEST_CASE_METHOD(Ruled, "a route stays paused after its pattern is edited, and other routes keep delivering") {
   served().routes = {{RoutePattern::parse("order.*"), "test:"}, {RoutePattern::parse("bill.*"), "test:"}};
   (void)drain();

@@ -49,9 +49,9 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
                    "tests/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
                    "tests/engine/flow_control_fixture.hpp": "core/src/flow/flow_control.hpp",
-                   "tests/engine/gate_driver.hpp": "core/src/flow/gate_state.hpp",
+                   "tests/engine/gate_driver.hpp": "core/src/flow/",
                    "tests/engine/age_limit_test.cpp": "core/src/relay/age_limit.hpp",
-                   "tests/engine/destination_flow_test.cpp": "core/src/flow/gate_state.hpp",
+                   "tests/engine/destination_flow_test.cpp": "core/src/flow/outage_note.hpp",
                    "tests/engine/failure_run_test.cpp": "core/src/flow/outage_note.hpp",
                    "tests/engine/window_parts_test.cpp": "core/src/relay/window.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
@@ -201,7 +201,8 @@ def _owner_of_private(source, name, paths):
     else:
         candidates = [path for path in paths if path == name or path.endswith("/" + name)]
     for path in candidates:
-        if (source.path.startswith(TESTS_OF_PARSERS) and path in FUZZED) or path == TESTED_DIRECTLY.get(source.path):
+        is_tested = path.startswith(TESTED_DIRECTLY.get(source.path, ()))
+        if is_tested or (source.path.startswith(TESTS_OF_PARSERS) and path in FUZZED):
             continue
         top, _, rest = path.partition("/")
         if top in MODULES and top != source.module and rest.startswith("src/"):

@@ -11,7 +11,6 @@ namespace waybill {
 struct BreakerOptions {
   Duration first_pause{std::chrono::seconds{1}};  ///< after the first failure
   Duration max_pause{std::chrono::seconds{30}};
-  bool always_doubles{false};  ///< Pauses double, instead of being a fifth of the outage. parse() sets this.
 
   /// `1s,30s`: first and longest pause. Throws ConfigError.
   [[nodiscard]] static BreakerOptions parse(std::string_view text);

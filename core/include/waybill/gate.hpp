@@ -20,7 +20,15 @@
 
 namespace waybill {
 
-class LockedGate;
+// Only the relay uses these. They are defined in core/src/flow.
+struct ConditionAtClaim;
+struct DeliveryTicket;
+struct EndpointFailureRun;
+struct FailureCost;
+struct SenderLoad;
+struct SequencedTime;
+struct WindowOccupancy;
+class RetryPolicy;
 
 /// Lets so many events through to a destination as its flow control and its rate allow. All workers of a route share
 /// one: the rate is the route's, and after an outage one worker tries the destination for all. Thread-safe.
@@ -45,8 +53,7 @@ class Gate {
 
    private:
     friend Gate;
-    friend LockedGate;
-    const Gate* gate_{nullptr};
+    Gate* gate_{nullptr};
     std::size_t events_{0};
     std::uint64_t number_{0};  ///< It tells which passes and outcomes came before this one.
     bool single_{false};
@@ -77,10 +84,6 @@ class Gate {
   /// Another gate to the same destination, for another store: it has this one's state and rate, and is paused apart.
   [[nodiscard]] std::shared_ptr<Gate> with_own_pause() const;
 
-  /// For an event that may crash the relay: the next few passes are for one event, and one worker at a time. Returns
-  /// whether this pass has the gate to itself.
-  [[nodiscard]] bool isolate(Pass& pass, Timestamp now);
-
   /// By an operator: nothing is admitted until it is taken back. Passes that were given stay good.
   void set_paused(bool paused);
   [[nodiscard]] bool is_paused() const;
@@ -107,17 +110,79 @@ class Gate {
   /// Returns false while the destination is in trouble and no probe is due, so that other relays should get its events.
   [[nodiscard]] bool may_deliver(Timestamp now);
 
-  /// Returns whether the whole destination is failing.
-  [[nodiscard]] bool is_failing() const;
   /// Returns when a claim may next find events that the gate holds back now, or nullopt if it holds none back.
-  [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
+  [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now);
+
+  // The relay's side. An event's way is admit() for its claim, begin() and end() for its delivery, and cost_of() and
+  // report() for its settlement.
+
+  /// Returns a pass for at most `most` events, for a worker that holds `use` already. It is for none while the
+  /// destination is paused, is down, is being tried by another worker, or has had all that its rate allows.
+  [[nodiscard]] Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
+  /// For an event that may crash the relay: the next few passes are for one event, and one worker at a time. Returns
+  /// whether this pass has the gate to itself.
+  [[nodiscard]] bool isolate(Pass& pass, Timestamp now);
+  /// What a worker must know in order to size its claims.
+  struct Limits {
+    std::size_t concurrency;  ///< The most deliveries under way.
+    std::size_t starts;       ///< The most deliveries that the rate allows within the horizon.
+    bool is_isolating;        ///< See isolate().
+    EndpointFields endpoint_fields;
+    bool has_unhealthy_endpoints;
+  };
+  [[nodiscard]] Limits limits(Duration horizon = {}) const;
+  void set_endpoint_fields(EndpointFields fields);
+
+  /// Returns the flow control's time for this time of the store. begin() and end() take that time.
+  [[nodiscard]] SequencedTime flow_time(Timestamp now);
+  enum class Decision : std::uint8_t {
+    begun,                 ///< The event may be sent now, and end() must follow.
+    wait,                  ///< The event's endpoint is at its rate or concurrency, but other endpoints may take events.
+    destination_at_limit,  ///< The whole destination is at its rate or concurrency, so no event may begin.
+    give_back,             ///< There is a pause or a Retry-After, so the event must go back to the store.
+  };
+  /// Decides whether a claimed event may be sent now. `batch` is the number of events that begin together, or 0 if
+  /// they begin one by one.
+  [[nodiscard]] Decision begin(const Event& event, SenderLoad& sender, std::size_t batch, Timestamp time,
+                               DeliveryTicket& ticket);
+  void end(const Event& event, const Outcome& outcome, SenderLoad& sender, const DeliveryTicket& ticket,
+           Timestamp time);
+  [[nodiscard]] FailureCost cost_of(const Event& event, const Outcome& outcome, ConditionAtClaim at_claim,
+                                    const RetryPolicy& retry) const;
+  /// Charges the tried events to their pass, and returns what has changed since the last report.
+  Report report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
+  /// Returns the length of the next pause at the event's endpoint, or nullopt if that is up.
+  [[nodiscard]] std::optional<Duration> pause_at_endpoint(const Event& event, Timestamp now) const;
+  /// Shows a delivery that hangs among the endpoints that are down, for as long as it lives. It holds back no event.
+  void add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery);
+  [[nodiscard]] std::vector<PausedEndpoint> hanging_deliveries() const;
+
+  // The OutageWatch's side: the runs of failures that relays share through the store, in the store's time.
+
+  using Runs = std::vector<EndpointFailureRun>;
+  /// Returns the runs that are more than a stray error: those that the store has, or else those that it lacks.
+  [[nodiscard]] Runs lasting_runs(bool are_stored) const;
+  /// Returns the shortest next pause of the endpoints that have a run, or nullopt if none has.
+  [[nodiscard]] std::optional<Duration> shortest_pause_of_runs(Timestamp now) const;
+  /// Returns the runs to store, given those that the store has.
+  [[nodiscard]] Runs runs_to_store(Runs stored, Timestamp now);
+  /// Makes the gate's runs agree with those of the store. Returns whether that has changed any.
+  bool adopt_runs(const Runs& stored);
+  /// Ends the runs whose probes are overdue, unless `has_failed_events`, which is told whether dead events count.
+  /// Returns whether it has ended any.
+  bool end_idle_runs(Timestamp now, const std::function<bool(const FailureUnit&, bool)>& has_failed_events);
 
  private:
-  friend LockedGate;
   struct Shared;
-  struct Own;
-  std::shared_ptr<Shared> shared_;
-  std::shared_ptr<Own> own_;
+  [[nodiscard]] Timestamp to_flow_time(Timestamp now) noexcept;
+  [[nodiscard]] std::size_t max_events_per_pass(Timestamp time) const noexcept;
+  [[nodiscard]] std::optional<Timestamp> probe_interval_end(Timestamp time) const noexcept;
+  [[nodiscard]] Timestamp next_admission_time(Timestamp time);
+
+  std::shared_ptr<Shared> shared_;  ///< Its mutex also guards the next three members.
+  Duration clock_offset_{0};        ///< How far the flow control's time is ahead of this store's.
+  bool was_last_batch_refused_{false};
+  std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries_;
   std::atomic<bool> paused_{false};
   std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};

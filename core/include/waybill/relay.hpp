@@ -10,7 +10,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "waybill/death_runs.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/gate.hpp"
 #include "waybill/retry_policy.hpp"
@@ -28,7 +27,7 @@ struct Route {
   std::shared_ptr<Gate> gate{std::make_shared<Gate>()};  ///< flow control and rate; one for all workers of the route
   std::optional<Duration> budget{};  ///< for a delivery or batch; by default and at most the `delivery_budget`
   bool cancel_dead{false};           ///< dead events are cancelled, whatever their type, but for critical ones
-  std::string advice{};              ///< ends the warning of a run of dead events: what an operator can do
+  std::string advice{};              ///< ends the warning of dead events: what an operator can do
   /// How long the transport lets one try take. Without a `budget`, a batch gets the time for every try that it begins,
   /// even beyond the lease: the caller must then extend the leases of in_flight(), as RelayRunner does. 0: not known.
   Duration timeout{0};
@@ -49,8 +48,7 @@ struct RelayOptions {
   std::function<Partitions()> partitions{};  ///< asked before each claim; empty: all
   /// Time since any moment, for deliveries that can't ask the store. Must be thread-safe.
   std::function<Duration()> stopwatch{};
-  /// Gets a line for each outcome that is put off because its row is locked, before the next batch is delivered. Must
-  /// be thread-safe.
+  /// Gets a line for each claim and each outcome. Must be thread-safe.
   std::function<void(std::string_view)> debug{};
   /// Above 0, a batch is a second's work, from so many events up to `claim.limit`.
   std::size_t smallest_batch{0};

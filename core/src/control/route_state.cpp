@@ -45,7 +45,6 @@ RouteState parse_route_state(const nlohmann::json& entry) {
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
   route.rate = text_at(entry, "rate");
-  route.has_proportional_pauses = entry.contains("proportional_pauses");
   route.is_subscriptions_route = entry.contains("hands_over") || route.target() == kHandoverUrl;
   return route;
 }
@@ -94,7 +93,6 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
        {"next_try", state.next_try, state.next_try.has_value()},
        {"longest_pause", format_duration(route.longest_pause), is_probed},
-       {"proportional_pauses", true, is_probed && route.has_proportional_pauses},
        {"endpoints_paused", state.endpoints_paused},
        {"endpoints", nlohmann::json::array()}});
   for (const PausedEndpoint& one : state.endpoints)
@@ -164,8 +162,7 @@ void estimate_next_tries(RouteState& route, Timestamp now) {
   const auto move_on = [&](Timestamp down_since, Timestamp failed, Timestamp& next) {
     for (Duration pause = next - failed; next < now; next += pause) {
       // The recorded pause stands in for the policy's first one, which is not recorded.
-      pause = route.has_proportional_pauses ? std::max(pause, (next - down_since) / flow_constants::kOutageToPauseRatio)
-                                            : 2 * pause;
+      pause = std::max(pause, (next - down_since) / flow_constants::kOutageToPauseRatio);
       if (pause <= Duration{0} || pause >= longest) break;
     }
     if (next < now) next += ((now - next) / longest + 1) * longest;

@@ -43,7 +43,7 @@ BreakerOptions BreakerOptions::parse(std::string_view text) {
   if (first <= Duration{0} || longest < first)
     throw ConfigError("'" + utf8::for_message(text) +
                       "' is no pause of a breaker; write the first and the longest one, such as 1s,30s");
-  return {first, longest, true};
+  return {first, longest};
 }
 
 std::optional<Duration> parse_policy_duration(std::string_view text) {

@@ -135,7 +135,6 @@ void FlowControl::end_pause() noexcept {
   down_since_.reset();
   probe_due_since_.reset();
   probe_reason_ = ProbeReason::none;
-  pause_length_ = 0s;
   pause_end_ = probe_deadline_ = retry_after_end_ = {};
   pause_start_seq_ = ambiguous_failures_ = refusal_pause_threshold_ = 0;
 }
@@ -261,15 +260,11 @@ void FlowControl::begin_pause(ProbeReason probes, const Outcome& outcome, const 
   // A request that was under way when the pause began starts no new pause. Only its Retry-After can extend this one.
   if (tried.started_at.sequence_number > pause_start_seq_) {
     mark_down(now.time);
-    const BreakerOptions& pauses = settings.breaker_options;
-    if (!settings.has_proportional_pauses())
-      pause_length_ = std::min(is_probing() ? 2 * pause_length_ : pauses.first_pause, pauses.max_pause);
-    else  // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
-      pause_length_ = probes == ProbeReason::after_refusal ? pauses.first_pause : next_pause_length(now.time, settings);
     probe_reason_ = probes;
-    pause_end_ = now.time + pause_length_;
+    // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
+    pause_end_ = now.time + (probes == ProbeReason::after_refusal ? settings.breaker_options.first_pause
+                                                                  : next_pause_length(now.time, settings));
     pause_start_seq_ = now.sequence_number;
-    pause_length_ = std::max(pause_length_, retry_after_of(outcome));
   }
   pause_end_ = std::max(pause_end_, now.time + retry_after_of(outcome));
 }
@@ -314,6 +309,21 @@ FailureWeight FlowControl::failure_weight_of(const Event& event, const Outcome& 
                                                                                            : FailureWeight::full;
 }
 
+// A 502 or a timeout can mean that the receiver is down, or that this one event upsets it. If the endpoint is not down
+// by now, it may cost an attempt. A probe of a destination that was down at the claim is spared, unless the event has
+// failed before while others were delivered.
+FailureCost FlowControl::cost_of(const Event& event, const Outcome& outcome, ConditionAtClaim at_claim,
+                                 const FlowSettings& settings) const {
+  const unsigned repeats = repeated_refusals_of(event);
+  FailureCost cost{.counts_as = outcome.kind, .repeated_refusals = outcome.never_counts ? repeats : 0};
+  if (costs_attempt_unless_down(outcome) && !down_since_ && (!at_claim.was_down || repeats > 0))
+    cost.counts_as = Kind::retry;
+  if (cost.counts_as == Kind::retry) cost.attempts = attempts_to_charge(event, outcome, at_claim.was_failing, settings);
+  if (cost.attempts == 0 && (cost.counts_as == Kind::retry || is_ambiguous_failure(outcome)))
+    cost.delay = uncharged_retry_delay(event, outcome, cost, settings);
+  return cost;
+}
+
 std::int32_t FlowControl::attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
                                              const FlowSettings& settings) const {
   if (!needs_success_between_failures(event, settings) || is_poison_event(event, settings)) return was_failing ? 0 : 1;
@@ -332,9 +342,9 @@ unsigned FlowControl::repeated_refusals_of(const Event& event) const {
   return found == refused_events_.end() ? 0 : found->second.repeated_refusals;
 }
 
-Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& outcome,
+Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& outcome, const FailureCost& cost,
                                             const FlowSettings& settings) const {
-  if (const unsigned repeats = outcome.never_counts ? repeated_refusals_of(event) : 0) {
+  if (const unsigned repeats = cost.repeated_refusals) {
     const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedWaitGrowthFactor, repeats)}, kMaxRefusedEventDelay);
     return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
   }
@@ -346,7 +356,7 @@ Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& o
   if (!needs_success_between_failures(event, settings))
     return std::max(retry_after, std::min(settings.retry_policy->delay(1, 0), kMaxUnchargedRetryDelay));
   const Duration delay = settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0);
-  const bool is_needed_as_probe = outcome.kind == Kind::unavailable || is_failing();
+  const bool is_needed_as_probe = cost.counts_as == Kind::unavailable || is_failing();
   return std::max(retry_after, is_needed_as_probe ? std::min(delay, kMaxUnchargedRetryDelay) : delay);
 }
 

@@ -81,11 +81,27 @@ struct FlowSettings {
   Duration clock_offset{0};                  ///< How far the flow control's time is ahead of the store's.
   bool limits_retries_after_streak{true};    ///< See DestinationFlow::settings_for_whole_destination().
 
-  /// Returns whether the pauses of an outage grow in proportion to its length. Otherwise they double.
-  [[nodiscard]] bool has_proportional_pauses() const { return !breaker_options.always_doubles; }
   /// Returns whether the first requests are few, until answers have shown how many the endpoint can take.
   [[nodiscard]] bool starts_slowly() const { return timeout > Duration{0}; }
   [[nodiscard]] bool is_near_timeout(Duration took) const { return timeout > Duration{0} && took > timeout / 2; }
+};
+
+/// What was known of the destination when an event was claimed.
+struct ConditionAtClaim {
+  bool was_down{false};
+  /// A failing destination spares the attempts only of events that were claimed when that was already known. The batch
+  /// that first shows it to be failing still counts, or a few bad events together would never become dead.
+  bool was_failing{false};
+};
+
+/// What an outcome costs its event.
+struct FailureCost {
+  /// A 502 or a timeout counts as `retry` unless the endpoint is down. Any other outcome counts as what it is.
+  Outcome::Kind counts_as{};
+  std::int32_t attempts{0};  ///< None, one, or all that are left.
+  /// It is set for a failure that costs no attempt, and says when the event is due again.
+  std::optional<Duration> delay{};
+  unsigned repeated_refusals{0};  ///< How often the event was refused again although others were delivered in between.
 };
 
 /// Returns the run of failures with all its times moved forward by `offset`.
@@ -97,7 +113,7 @@ struct FlowSettings {
 /// An endpoint is an address, a topic or a handler; a destination as a whole has a FlowControl too. The public
 /// conditions (up, suspect, failing, down) are derived from this state.
 ///
-/// Thread-compatible. It has no lock and no clock: LockedGate supplies both.
+/// Thread-compatible. It has no lock and no clock: the Gate supplies both.
 class FlowControl {
  public:
   // What may go.
@@ -148,16 +164,9 @@ class FlowControl {
 
   // What a failure costs.
 
-  /// Returns how many attempts the outcome `retry` costs: none, one, or all that are left. `was_failing` says
-  /// that the event was sent to a destination that was known to be failing.
-  [[nodiscard]] std::int32_t attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
-                                                const FlowSettings& settings) const;
-  /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
-  /// retry_limit() may still hold it back.
-  [[nodiscard]] Duration uncharged_retry_delay(const Event& event, const Outcome& outcome,
-                                               const FlowSettings& settings) const;
-  /// Returns how often the event was refused again although other events were delivered in between.
-  [[nodiscard]] unsigned repeated_refusals_of(const Event& event) const;
+  /// Judges an outcome that was recorded, for the event's settlement.
+  [[nodiscard]] FailureCost cost_of(const Event& event, const Outcome& outcome, ConditionAtClaim at_claim,
+                                    const FlowSettings& settings) const;
   /// Returns the length of the next pause: a fifth of the time that the trouble has lasted, within the settings'
   /// bounds.
   [[nodiscard]] Duration next_pause_length(Timestamp now, const FlowSettings& settings) const noexcept;
@@ -227,6 +236,15 @@ class FlowControl {
   [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now);
   /// Returns whether the event has last failed with an error that has lasted, and now fails with another one.
   [[nodiscard]] bool track_lasting_error(const Event& event, const Outcome& outcome);
+  /// Returns how many attempts a failure costs: none, one, or all that are left.
+  [[nodiscard]] std::int32_t attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
+                                                const FlowSettings& settings) const;
+  /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
+  /// retry_limit() may still hold it back.
+  [[nodiscard]] Duration uncharged_retry_delay(const Event& event, const Outcome& outcome, const FailureCost& cost,
+                                               const FlowSettings& settings) const;
+  /// Returns how often the event was refused again although other events were delivered in between.
+  [[nodiscard]] unsigned repeated_refusals_of(const Event& event) const;
   /// Returns how much this failure says about the endpoint, rather than about the event.
   [[nodiscard]] FailureWeight failure_weight_of(const Event& event, const Outcome& outcome,
                                                 const FlowSettings& settings) const;
@@ -301,7 +319,6 @@ class FlowControl {
   std::optional<Timestamp> down_since_;
   std::uint64_t outage_count_{0};
   ProbeReason probe_reason_{ProbeReason::none};
-  Duration pause_length_{0};
   Timestamp pause_end_{};
   /// The SequencedTime::sequence_number of the pause's start. Requests from before it are no probes.
   std::uint64_t pause_start_seq_{0};

@@ -1,17 +1,21 @@
-// Implements Gate, which decides how many events a worker may claim for a destination, from its flow control, its rate
-// limit and its pauses. A worker gets that number as a Gate::Pass, and reports the outcomes afterwards. gate_state.hpp
-// has the state and explains LockedGate.
+// Implements Gate, which stands before one destination and is shared by all workers that deliver there. It combines the
+// flow control (flow_control.hpp) with the route's configured rate and with pauses, and is asked twice for each event:
+// for a Pass before the claim, and again before the delivery. Limits on claims alone would act too late, since the
+// events already claimed would still be sent to a receiver that has just answered 429.
 //
-// A LockedGate holds the gate's mutex, and works in the flow control's own time, which never goes back.
-// whole_destination() is the flow control of the whole destination. `shared_` is common to all stores that deliver
-// there, and `own_` is this store's. While the destination is probed or its claims ramp up, a pass is "exclusive":
-// other workers get none until it has an outcome, is given back or times out. A "probe interval" is set for a
-// destination that has stayed down for `pause_after`, and admits one event in each interval.
+// The flow control has a time of its own, called `time` here: the store's time `now`, plus an offset that grows
+// whenever the store's clock is set back. So it never goes back, and no rule of the flow control has to allow for that.
+//
+// `shared_` is common to all stores that deliver to the destination. Each public method takes its mutex, and the
+// private ones need it. While the destination is probed or its claims ramp up, a pass is "exclusive": other workers get
+// none until it has an outcome, is given back or times out. A "probe interval" is set for a destination that has stayed
+// down for `pause_after`, and admits one event in each interval.
 
 #include <algorithm>
 
 #include "flow/failure.hpp"
 #include "flow/gate_state.hpp"
+#include "flow/sender_load.hpp"
 
 namespace waybill {
 namespace {
@@ -31,173 +35,81 @@ constexpr Duration kMaxClockSkewBetweenWorkers = std::chrono::seconds{1};
 /// scheduled and failed events, so one of them reaches the next event of that kind.
 constexpr unsigned kSingleEventClaimsAfterCrash = 4;
 
+/// How long an event waits whose endpoint is unavailable, if the flow control has no room to remember that endpoint.
+constexpr Duration kShortestWaitAtUnknownEndpoint = std::chrono::seconds{30};
+
 bool is_tried(const Outcome& outcome) { return outcome.kind != Kind::not_attempted; }
 bool is_whole_destination_outage(const Outcome& one) { return one.kind == Kind::unavailable && !one.endpoint.any(); }
 
 }  // namespace
 
-// If the store's clock was set back, the offset grows by that step, so that the result goes on from the latest time.
-Timestamp LockedGate::flow_time_from_store_time(Timestamp now) noexcept {
-  if (const Duration behind = shared_.last_sequenced_time.time - (now + settings_.clock_offset);
-      behind > kMaxClockSkewBetweenWorkers)
-    gate_.own_->clock_offset = settings_.clock_offset += behind;
-  return next_sequenced_time(now + settings_.clock_offset).time;
-}
-
-std::size_t LockedGate::max_events_per_pass(Timestamp now) const noexcept {
-  std::size_t most = is_isolating() ? 1 : kUnlimited;
-  if (gate_.probe_interval() > Duration{0}) most = probe_interval_end(now) ? 0 : 1;
-  return std::min(most, whole_destination().claim_limit(now));
-}
-
-std::optional<Timestamp> LockedGate::probe_interval_end(Timestamp now) const noexcept {
-  if (!shared_.last_unsuccessful_try) return std::nullopt;
-  const Timestamp end = *shared_.last_unsuccessful_try + gate_.probe_interval();
-  return now < end ? std::optional(end) : std::nullopt;
-}
-
-Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Timestamp now) {
-  const std::size_t allowed = max_events_per_pass(now);
-  if (gate_.is_paused() || (allowed != kUnlimited && now < shared_.exclusive_pass_until)) return {};
-  // After a refused batch, this store sends a single event first. Another store's probe may have ended the outage, and
-  // if a bad event of this store caused it, that event would spoil a whole batch again and again.
-  if (gate_.own_->was_last_batch_refused) most = std::min<std::size_t>(most, 1);
-  Gate::Pass pass;
-  pass.events_ = std::min({most, allowed, shared_.rate.available(now)});
-  if (pass.events_ == 0) return {};
-  pass.endpoints_ = flow().endpoint_limits_for_claim(pass.events_, use, now);
-  if (shared_.type_filter)
-    pass.endpoints_ = shared_.type_filter->limits_for_claim(pass.endpoints_.get(), to_store_time(now));
-  pass.retries_ = flow().retry_limits_for_claim(use, now, settings_);
-  pass.gate_ = &gate_;
-  pass.number_ = next_sequenced_time(now).sequence_number;
-  shared_.rate.take(pass.events_);
-  if (allowed != kUnlimited) {
-    const bool is_probe = whole_destination().is_unreachable() || gate_.probe_interval() > Duration{0};
-    shared_.exclusive_pass_number = pass.number_;
-    shared_.exclusive_pass_until = now + (is_probe ? kMaxProbeDuration : kMaxRampStepDuration);
-  }
-  pass.single_ = is_isolating();
-  if (pass.single_) --shared_.single_event_passes_left;
-  return pass;
-}
-
-// Tries to make the pass exclusive, for an event that may crash the relay, and returns whether it is. In either case
-// the next few passes are for one event each.
-bool LockedGate::isolate(Gate::Pass& pass, Timestamp now) {
-  shared_.single_event_passes_left = kSingleEventClaimsAfterCrash;
-  if (pass.events_ == 0 || (shared_.exclusive_pass_number != pass.number_ &&
-                            (whole_destination().is_probing() || now < shared_.exclusive_pass_until)))
-    return false;
-  shared_.exclusive_pass_number = pass.number_;
-  shared_.exclusive_pass_until = now + kMaxProbeDuration;
-  return true;
-}
-
-Timestamp LockedGate::next_admission_time(Timestamp now) {
-  if (gate_.is_paused()) return now;
-  if (const Timestamp end = std::max(whole_destination().pause_end(), probe_interval_end(now).value_or(now)); end > now)
-    return end;
-  const std::size_t allowed = max_events_per_pass(now);
-  if (allowed == 0 || (allowed != kUnlimited && now < shared_.exclusive_pass_until))
-    return now + kExclusivePassPollInterval;
-  return shared_.rate.next_time(now);
-}
-
-// Charges the tried events to the pass, and returns what has changed since the last report. The flow control must have
-// recorded the outcomes already. Each failed probe raises outage_count(), and so is reported as `down` again.
-Gate::Report LockedGate::account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
-  Gate::Report report;
-  const auto tried = static_cast<std::size_t>(std::count_if(outcomes.begin(), outcomes.end(), is_tried));
-  pass.events_ -= std::min(pass.events_, tried);
-  const bool is_down = whole_destination().down_since().has_value();
-  if (std::exchange(shared_.reported_outages, whole_destination().outage_count()) !=
-          whole_destination().outage_count() &&
-      is_down)
-    report.destination = Gate::News::down;
-  if (std::exchange(shared_.is_reported_down, is_down) && !is_down) report.destination = Gate::News::back;
-  if (report.destination == Gate::News::down || (tried > 0 && shared_.exclusive_pass_number == pass.number_))
-    shared_.exclusive_pass_until = {};
-  if (tried > 0)
-    gate_.own_->was_last_batch_refused =
-        whole_destination().is_probing() && std::any_of(outcomes.begin(), outcomes.end(), is_whole_destination_outage);
-  flow().report_changes(report.endpoints, settings_);
-  report.attempts = count_attempts(outcomes, now);
-  add_to_tally(outcomes, now);
-  return report;
-}
-
-// Updates the last error and the share of successes. `recent_failures` is a ring with one bit for each of the last 100
-// attempts, which is set for a failure.
-Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Timestamp now) {
-  auto& recent = shared_.recent_failures;
-  const bool had_no_failures = recent.none();
-  bool has_failed = false;
-  for (const Outcome& outcome : outcomes) {
-    if (is_tried(outcome) && outcome.kind != Kind::delivered) {
-      shared_.reported_state.last_error = outcome.reason;
-      shared_.reported_state.last_error_time = to_store_time(now);
-    }
-    if (!is_failed_attempt(outcome) && outcome.kind != Kind::delivered) continue;
-    recent[static_cast<std::size_t>(shared_.attempt_count++ % recent.size())] = is_failed_attempt(outcome);
-    has_failed = has_failed || is_failed_attempt(outcome);
-  }
-  if (const auto attempts = static_cast<std::size_t>(std::min<std::uint64_t>(shared_.attempt_count, recent.size())))
-    shared_.reported_state.success_percent = static_cast<unsigned>(100 * (attempts - recent.count()) / attempts);
-  if (std::exchange(shared_.is_reported_failing, whole_destination().is_failing()) != whole_destination().is_failing())
-    return whole_destination().is_failing() ? Gate::Attempts::failing : Gate::Attempts::recovered;
-  return has_failed && had_no_failures ? Gate::Attempts::first_failure : Gate::Attempts::as_before;
-}
-
-// The tally tells OutageWatch whether the destination as a whole works. An error response is no proof of that, since a
-// proxy without a receiver behind it answers 500 or 503 to everything. An answer by one endpoint itself does count as a
-// success, even a refusal, because pausing the destination would also hold up its other endpoints.
-void LockedGate::add_to_tally(std::span<const Outcome> outcomes, Timestamp now) {
-  Gate::Tally& tally = shared_.batch_tally;
-  bool has_failed_as_whole = false;
-  for (const Outcome& outcome : outcomes) {
-    if (!is_tried(outcome)) continue;
-    if (outcome.kind == Kind::delivered || (outcome.endpoint.any() && !outcome.maybe_all)) {
-      tally = {tally.successes + 1, tally.failures, false};
-      return shared_.last_unsuccessful_try.reset();
-    }
-    has_failed_as_whole = has_failed_as_whole || !outcome.endpoint.any();
-  }
-  if (std::none_of(outcomes.begin(), outcomes.end(), is_tried)) return;
-  shared_.last_unsuccessful_try = now;
-  if (whole_destination().down_since() || (has_failed_as_whole && whole_destination().is_failing()))
-    tally = {tally.successes, tally.failures + 1, true};
-}
-
-void LockedGate::end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at) {
-  FlowControl* const flow = shared_.flow.find_or_add(unit);
-  if (flow == nullptr) return;
-  if (flow->is_failing()) shared_.reported_state.has_ceased_failing = true;
-  flow->end_failure_run(emptied_at);
-  shared_.is_reported_failing = shared_.is_reported_failing && whole_destination().is_failing();
-}
-
-void LockedGate::add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const {
-  std::erase_if(gate_.own_->hanging_deliveries, [](const auto& one) { return one.expired(); });
-  gate_.own_->hanging_deliveries.emplace_back(delivery);
-}
-
-std::vector<PausedEndpoint> LockedGate::hanging_deliveries() const {
-  std::vector<PausedEndpoint> all;
-  for (const auto& one : gate_.own_->hanging_deliveries)
-    if (const auto delivery = one.lock()) all.push_back(*delivery);
-  return all;
-}
-
-// The public class
-
-Gate::Gate(BreakerOptions breaker, RateLimit rate)
-    : shared_(std::make_shared<Shared>(breaker, rate)), own_(std::make_shared<Own>()) {}
+Gate::Gate(BreakerOptions breaker, RateLimit rate) : shared_(std::make_shared<Shared>(breaker, rate)) {}
 
 std::shared_ptr<Gate> Gate::with_own_pause() const {
   auto gate = std::make_shared<Gate>();
   gate->shared_ = shared_;
   return gate;
+}
+
+// If the store's clock was set back, the offset grows by that step, so that the result goes on from the latest time.
+Timestamp Gate::to_flow_time(Timestamp now) noexcept {
+  if (const Duration behind = shared_->last_sequenced_time.time - (now + clock_offset_);
+      behind > kMaxClockSkewBetweenWorkers)
+    clock_offset_ += behind;
+  return shared_->stamp(now + clock_offset_).time;
+}
+
+SequencedTime Gate::flow_time(Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->stamp(to_flow_time(now));
+}
+
+// Claims
+
+// Unless the result is kUnlimited, one worker at a time gets a pass.
+std::size_t Gate::max_events_per_pass(Timestamp time) const noexcept {
+  std::size_t most = shared_->single_event_passes_left > 0 ? 1 : kUnlimited;
+  if (probe_interval() > Duration{0}) most = probe_interval_end(time) ? 0 : 1;
+  return std::min(most, shared_->whole().claim_limit(time));
+}
+
+// Returns nullopt if there is no probe interval, or it is over.
+std::optional<Timestamp> Gate::probe_interval_end(Timestamp time) const noexcept {
+  if (!shared_->last_unsuccessful_try) return std::nullopt;
+  const Timestamp end = *shared_->last_unsuccessful_try + probe_interval();
+  return time < end ? std::optional(end) : std::nullopt;
+}
+
+Gate::Pass Gate::admit(std::size_t most, const WindowOccupancy& use, Timestamp now) {
+  Shared& shared = *shared_;
+  const std::lock_guard lock(shared.mutex);
+  const Timestamp time = to_flow_time(now);
+  if (is_paused()) return {};
+  const FlowSettings settings = shared.settings(clock_offset_);
+  shared.flow.note_claim(time, settings);
+  const std::size_t allowed = max_events_per_pass(time);
+  if (most == 0 || (allowed != kUnlimited && time < shared.exclusive_pass_until)) return {};
+  // After a refused batch, this store sends a single event first. Another store's probe may have ended the outage, and
+  // if a bad event of this store caused it, that event would spoil a whole batch again and again.
+  if (was_last_batch_refused_) most = 1;
+  Pass pass;
+  pass.events_ = std::min({most, allowed, shared.rate.available(time)});
+  if (pass.events_ == 0) return {};
+  pass.endpoints_ = shared.flow.endpoint_limits_for_claim(pass.events_, use, time);
+  if (shared.type_filter)
+    pass.endpoints_ = shared.type_filter->limits_for_claim(pass.endpoints_.get(), time - clock_offset_);
+  pass.retries_ = shared.flow.retry_limits_for_claim(use, time, settings);
+  pass.gate_ = this;
+  pass.number_ = shared.stamp(time).sequence_number;
+  shared.rate.take(pass.events_);
+  if (allowed != kUnlimited) {
+    const bool is_probe = shared.whole().is_unreachable() || probe_interval() > Duration{0};
+    shared.exclusive_pass_number = pass.number_;
+    shared.exclusive_pass_until = time + (is_probe ? kMaxProbeDuration : kMaxRampStepDuration);
+  }
+  pass.single_ = shared.single_event_passes_left > 0;
+  if (pass.single_) --shared.single_event_passes_left;
+  return pass;
 }
 
 Gate::Pass& Gate::Pass::operator=(Pass&& other) noexcept {
@@ -222,73 +134,255 @@ void Gate::Pass::reduce(std::size_t events) noexcept {
 }
 
 bool Gate::isolate(Pass& pass, Timestamp now) {
-  LockedGate gate(*this);
-  return gate.isolate(pass, gate.flow_time_from_store_time(now));
+  Shared& shared = *shared_;
+  const std::lock_guard lock(shared.mutex);
+  const Timestamp time = to_flow_time(now);
+  shared.single_event_passes_left = kSingleEventClaimsAfterCrash;
+  if (pass.events_ == 0 || (shared.exclusive_pass_number != pass.number_ &&
+                            (shared.whole().is_probing() || time < shared.exclusive_pass_until)))
+    return false;
+  shared.exclusive_pass_number = pass.number_;
+  shared.exclusive_pass_until = time + kMaxProbeDuration;
+  return true;
 }
+
+Gate::Limits Gate::limits(Duration horizon) const {
+  Shared& shared = *shared_;
+  const std::lock_guard lock(shared.mutex);
+  return {shared.whole().concurrency_limit(), shared.whole().starts_allowed_within(horizon),
+          shared.single_event_passes_left > 0, shared.flow.endpoint_fields(), shared.flow.has_unhealthy_endpoints()};
+}
+
+void Gate::set_endpoint_fields(EndpointFields fields) {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->flow.set_endpoint_fields(fields);
+}
+
+Timestamp Gate::next_admission_time(Timestamp time) {
+  if (is_paused()) return time;
+  if (const Timestamp end = std::max(shared_->whole().pause_end(), probe_interval_end(time).value_or(time)); end > time)
+    return end;
+  const std::size_t allowed = max_events_per_pass(time);
+  if (allowed == 0 || (allowed != kUnlimited && time < shared_->exclusive_pass_until))
+    return time + kExclusivePassPollInterval;
+  return shared_->rate.next_time(time);
+}
+
+Timestamp Gate::next_time(Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  const Timestamp time = to_flow_time(now);
+  const Timestamp next = next_admission_time(time);
+  return next > time ? next - clock_offset_ : now;
+}
+
+std::optional<Timestamp> Gate::next_probe(Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  const Timestamp time = to_flow_time(now);
+  const std::optional<Timestamp> probe = shared_->flow.next_useful_claim_time(time, shared_->settings(clock_offset_));
+  const std::optional<Timestamp> look = shared_->type_filter ? shared_->type_filter->next_check(now) : std::nullopt;
+  return probe ? std::min(*probe - clock_offset_, look.value_or(Timestamp::max())) : look;
+}
+
+// Only a probe under way counts as a reason. If any exclusive pass did, the answer would change with each claim, and so
+// would the relay's partitions.
+bool Gate::may_deliver(Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  const Timestamp time = to_flow_time(now);
+  const bool is_probing = shared_->whole().is_probing() || probe_interval() > Duration{0};
+  return is_paused() || (!shared_->flow.yields_to_other_relays(time, shared_->settings(clock_offset_)) &&
+                         (!is_probing || next_admission_time(time) <= time));
+}
+
+// Deliveries
+
+Gate::Decision Gate::begin(const Event& event, SenderLoad& sender, std::size_t batch, Timestamp time,
+                           DeliveryTicket& ticket) {
+  constexpr std::size_t kMostCounted = 1000;
+  const std::lock_guard lock(shared_->mutex);
+  const SequencedTime moment = shared_->stamp(time);
+  FlowControl& whole = shared_->whole();
+  FlowControl* const own = shared_->flow.find(event);
+  if (whole.claim_limit(moment.time) == 0 || (own != nullptr && own->claim_limit(moment.time) == 0))
+    return Decision::give_back;
+  if (const Timestamp due = (own != nullptr ? *own : whole).take_retry_after(event); due > moment.time) {
+    ticket.retry_after = due - moment.time;
+    return Decision::give_back;
+  }
+
+  const auto is_at_limit = [&](const FlowControl& flow, std::size_t under_way) {
+    if (under_way >= flow.concurrency_limit()) return true;
+    const Duration wait = flow.next_send_time(under_way) - moment.time;
+    if (batch != 0 || wait <= Duration{0}) return false;
+    sender.next_paced_start = std::min(sender.next_paced_start.value_or(Timestamp::max()), time + wait);
+    return true;
+  };
+  if (is_at_limit(whole, sender.in_flight)) return Decision::destination_at_limit;
+  if (sender.in_flight_by_endpoint.size() > kMostCounted + sender.in_flight)
+    std::erase_if(sender.in_flight_by_endpoint, [](const auto& one) { return one.second == 0; });
+  const EndpointFields fields = shared_->flow.endpoint_fields();
+  std::size_t* const count = fields.any() ? &sender.in_flight_by_endpoint[Endpoint::of(fields, event)] : nullptr;
+  if (own != nullptr && count != nullptr && is_at_limit(*own, *count)) return Decision::wait;
+
+  const FlowSettings settings = shared_->settings(clock_offset_, sender.timeout, sender.retry);
+  whole.note_delivery_start(event, sender.in_flight == 0, moment.time,
+                            shared_->flow.settings_for_whole_destination(settings));
+  if (own != nullptr) own->note_delivery_start(event, count == nullptr || *count == 0, moment.time, settings);
+  const std::size_t load = std::max(++sender.in_flight, std::min(batch, whole.concurrency_limit()));
+  const std::size_t slots = batch != 0 ? sender.largest_batch : sender.slots;
+  ticket = {{moment, load, slots, batch == 0}, count != nullptr ? ++*count : load, count};
+  return Decision::begun;
+}
+
+void Gate::end(const Event& event, const Outcome& outcome, SenderLoad& sender, const DeliveryTicket& ticket,
+               Timestamp time) {
+  --sender.in_flight;
+  if (ticket.endpoint_in_flight_counter != nullptr) --*ticket.endpoint_in_flight_counter;
+  const std::lock_guard lock(shared_->mutex);
+  shared_->flow.record_outcome(event, outcome, ticket.start, ticket.in_flight_at_endpoint, shared_->stamp(time),
+                               shared_->settings(clock_offset_, sender.timeout, sender.retry));
+}
+
+// Settlements
+
+FailureCost Gate::cost_of(const Event& event, const Outcome& outcome, ConditionAtClaim at_claim,
+                          const RetryPolicy& retry) const {
+  const std::lock_guard lock(shared_->mutex);
+  const FlowControl& flow = shared_->flow.flow_control_for(event, outcome);
+  at_claim.was_failing = at_claim.was_failing && (flow.is_failing() || shared_->whole().is_failing());
+  FailureCost cost = flow.cost_of(event, outcome, at_claim, shared_->settings(clock_offset_, {}, &retry));
+  // Without a flow control of its endpoint, nothing would keep the next claim from taking the event again.
+  if (cost.counts_as == Kind::unavailable && !cost.delay && outcome.endpoint.any() && &flow == &shared_->whole())
+    cost.delay = std::clamp(outcome.retry_after.value_or(Duration{0}), kShortestWaitAtUnknownEndpoint,
+                            flow_constants::kMaxHonoredRetryAfter);
+  return cost;
+}
+
+// Each failed probe raises outage_count(), and so is reported as `down` again.
+Gate::Report Gate::report(Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
+  Shared& shared = *shared_;
+  const std::lock_guard lock(shared.mutex);
+  const Timestamp time = shared.stamp(now + clock_offset_).time;
+  const FlowControl& whole = shared.whole();
+  Report report;
+  const auto tried = static_cast<std::size_t>(std::count_if(outcomes.begin(), outcomes.end(), is_tried));
+  pass.events_ -= std::min(pass.events_, tried);
+  const bool is_down = whole.down_since().has_value();
+  if (std::exchange(shared.reported_outages, whole.outage_count()) != whole.outage_count() && is_down)
+    report.destination = News::down;
+  if (std::exchange(shared.is_reported_down, is_down) && !is_down) report.destination = News::back;
+  if (report.destination == News::down || (tried > 0 && shared.exclusive_pass_number == pass.number_))
+    shared.exclusive_pass_until = {};
+  if (tried > 0)
+    was_last_batch_refused_ =
+        whole.is_probing() && std::any_of(outcomes.begin(), outcomes.end(), is_whole_destination_outage);
+  shared.flow.report_changes(report.endpoints, shared.settings(clock_offset_));
+  report.attempts = shared.count_attempts(outcomes, time - clock_offset_);
+  shared.add_to_tally(outcomes, time);
+  return report;
+}
+
+// Updates the last error and the share of successes. `recent_failures` is a ring with one bit for each of the last 100
+// attempts, which is set for a failure.
+Gate::Attempts Gate::Shared::count_attempts(std::span<const Outcome> outcomes, Timestamp store_time) {
+  auto& recent = recent_failures;
+  const bool had_no_failures = recent.none();
+  bool has_failed = false;
+  for (const Outcome& outcome : outcomes) {
+    if (is_tried(outcome) && outcome.kind != Kind::delivered) {
+      reported_state.last_error = outcome.reason;
+      reported_state.last_error_time = store_time;
+    }
+    if (!is_failed_attempt(outcome) && outcome.kind != Kind::delivered) continue;
+    recent[static_cast<std::size_t>(attempt_count++ % recent.size())] = is_failed_attempt(outcome);
+    has_failed = has_failed || is_failed_attempt(outcome);
+  }
+  if (const auto attempts = static_cast<std::size_t>(std::min<std::uint64_t>(attempt_count, recent.size())))
+    reported_state.success_percent = static_cast<unsigned>(100 * (attempts - recent.count()) / attempts);
+  if (std::exchange(is_reported_failing, whole().is_failing()) != whole().is_failing())
+    return whole().is_failing() ? Attempts::failing : Attempts::recovered;
+  return has_failed && had_no_failures ? Attempts::first_failure : Attempts::as_before;
+}
+
+// The tally tells OutageWatch whether the destination as a whole works. An error response is no proof of that, since a
+// proxy without a receiver behind it answers 500 or 503 to everything. An answer by one endpoint itself does count as a
+// success, even a refusal, because pausing the destination would also hold up its other endpoints.
+void Gate::Shared::add_to_tally(std::span<const Outcome> outcomes, Timestamp time) {
+  Tally& tally = batch_tally;
+  bool has_failed_as_whole = false;
+  for (const Outcome& outcome : outcomes) {
+    if (!is_tried(outcome)) continue;
+    if (outcome.kind == Kind::delivered || (outcome.endpoint.any() && !outcome.maybe_all)) {
+      tally = {tally.successes + 1, tally.failures, false};
+      return last_unsuccessful_try.reset();
+    }
+    has_failed_as_whole = has_failed_as_whole || !outcome.endpoint.any();
+  }
+  if (std::none_of(outcomes.begin(), outcomes.end(), is_tried)) return;
+  last_unsuccessful_try = time;
+  if (whole().down_since() || (has_failed_as_whole && whole().is_failing()))
+    tally = {tally.successes, tally.failures + 1, true};
+}
+
+std::optional<Duration> Gate::pause_at_endpoint(const Event& event, Timestamp now) const {
+  const std::lock_guard lock(shared_->mutex);
+  const FlowControl* const own = shared_->flow.find(event);
+  const FlowControl& flow = own != nullptr ? *own : shared_->whole();
+  if (flow.condition() == DestinationCondition::up) return std::nullopt;
+  return flow.next_pause_length(now + clock_offset_, shared_->settings(clock_offset_));
+}
+
+// Commands and views
 
 void Gate::set_paused(bool paused) { paused_ = paused; }
 
 bool Gate::is_paused() const { return paused_; }
 
 void Gate::take_only(std::set<std::string> event_types, std::function<void(const PausedEndpoint&)> on_other) {
-  const LockedGate gate(*this);
+  const std::lock_guard lock(shared_->mutex);
   shared_->type_filter = std::make_shared<TypeFilter>(std::move(event_types), std::move(on_other));
 }
 
 void Gate::try_now(Timestamp now) {
-  LockedGate gate(*this);
-  gate.flow().try_now(gate.flow_time_from_store_time(now));
+  const std::lock_guard lock(shared_->mutex);
+  shared_->flow.try_now(to_flow_time(now));
   shared_->last_unsuccessful_try.reset();
-  if (!gate.is_isolating()) shared_->exclusive_pass_until = {};
+  if (shared_->single_event_passes_left == 0) shared_->exclusive_pass_until = {};
 }
 
-Timestamp Gate::next_time(Timestamp now) {
-  LockedGate gate(*this);
-  const Timestamp own = gate.flow_time_from_store_time(now);
-  const Timestamp next = gate.next_admission_time(own);
-  return next > own ? gate.to_store_time(next) : now;
+void Gate::add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) {
+  const std::lock_guard lock(shared_->mutex);
+  std::erase_if(hanging_deliveries_, [](const auto& one) { return one.expired(); });
+  hanging_deliveries_.emplace_back(delivery);
 }
 
-std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
-  LockedGate gate(*this);
-  const std::optional<Timestamp> probe =
-      gate.flow().next_useful_claim_time(gate.flow_time_from_store_time(now), gate.settings());
-  const std::optional<Timestamp> look = shared_->type_filter ? shared_->type_filter->next_check(now) : std::nullopt;
-  return probe ? std::min(gate.to_store_time(*probe), look.value_or(Timestamp::max())) : look;
-}
-
-// Only a probe under way counts as a reason. If any exclusive pass did, the answer would change with each claim, and so
-// would the relay's partitions.
-bool Gate::may_deliver(Timestamp now) {
-  LockedGate gate(*this);
-  now = gate.flow_time_from_store_time(now);
-  const bool is_probing = gate.whole_destination().is_probing() || probe_interval() > Duration{0};
-  return is_paused() || (!gate.flow().yields_to_other_relays(now, gate.settings()) &&
-                         (!is_probing || gate.next_admission_time(now) <= now));
+std::vector<PausedEndpoint> Gate::hanging_deliveries() const {
+  const std::lock_guard lock(shared_->mutex);
+  std::vector<PausedEndpoint> all;
+  for (const auto& one : hanging_deliveries_)
+    if (const auto delivery = one.lock()) all.push_back(*delivery);
+  return all;
 }
 
 bool Gate::is_down() const {
-  return LockedGate(*this).whole_destination().down_since() || probe_interval() > Duration{0};
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->whole().down_since() || probe_interval() > Duration{0};
 }
 
-bool Gate::is_failing() const { return LockedGate(*this).whole_destination().is_failing(); }
-
 Gate::Tally Gate::tally() const {
-  const LockedGate gate(*this);
+  const std::lock_guard lock(shared_->mutex);
   return shared_->batch_tally;
 }
 
 DestinationState Gate::state() const {
-  const LockedGate gate(*this);
+  std::vector<PausedEndpoint> hanging = hanging_deliveries();
+  const std::lock_guard lock(shared_->mutex);
   DestinationState state = shared_->reported_state;
-  gate.flow().describe(state, gate.settings());
+  shared_->flow.describe(state, shared_->settings(clock_offset_));
   if (shared_->type_filter) shared_->type_filter->describe(state);
-  for (PausedEndpoint& one : gate.hanging_deliveries()) {
-    state.endpoints.push_back(std::move(one));
-    ++state.endpoints_paused;
-  }
-  if (const std::optional<Timestamp> held = gate.probe_interval_end(shared_->last_sequenced_time.time))
-    state.next_try = std::max(state.next_try, std::optional(gate.to_store_time(*held)));
+  state.endpoints_paused += hanging.size();
+  std::move(hanging.begin(), hanging.end(), std::back_inserter(state.endpoints));
+  if (const std::optional<Timestamp> held = probe_interval_end(shared_->last_sequenced_time.time))
+    state.next_try = std::max(state.next_try, std::optional(*held - clock_offset_));
   return state;
 }
 

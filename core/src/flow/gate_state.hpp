@@ -1,9 +1,5 @@
 #pragma once
-// The private state of a Gate, and the relay's access to it.
-//
-// A Gate stands before one destination, and is shared by all workers that deliver there. It combines the flow control
-// (flow_control.hpp) with the route's configured rate and with pauses. Before each claim, a worker asks it for a
-// Gate::Pass, which is a permit to claim a number of events.
+// The private state of a Gate. Only the sources of that class include this.
 
 #include <bitset>
 
@@ -19,12 +15,28 @@ struct Gate::Shared {
 
   Shared(BreakerOptions options, RateLimit limit) : breaker_options(options), rate(limit) {}
 
+  /// Stamps something that happens at `time` of the flow control. Each stamp has a higher sequence number than the last
+  /// and no earlier time, so the stamps of all workers are in one order.
+  SequencedTime stamp(Timestamp time) noexcept {
+    return last_sequenced_time = {std::max(last_sequenced_time.time, time), last_sequenced_time.sequence_number + 1};
+  }
+  [[nodiscard]] FlowSettings settings(Duration clock_offset, Duration timeout = {},
+                                      const RetryPolicy* retry = nullptr) const noexcept {
+    return {breaker_options, retry, timeout, clock_offset};
+  }
+  [[nodiscard]] FlowControl& whole() noexcept { return flow.whole_destination(); }
+  [[nodiscard]] Attempts count_attempts(std::span<const Outcome> outcomes, Timestamp store_time);
+  void add_to_tally(std::span<const Outcome> outcomes, Timestamp time);
+  /// Ends a run of failures, although this relay has delivered nothing there. `emptied_at` is set if the reason is that
+  /// no failed event is left in the store.
+  void end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
+
   std::mutex mutex;
   const BreakerOptions breaker_options;
   RateLimit rate;
   DestinationFlow flow;
   std::shared_ptr<TypeFilter> type_filter;
-  SequencedTime last_sequenced_time{};  ///< The last result of LockedGate::next_sequenced_time().
+  SequencedTime last_sequenced_time{};  ///< The last result of stamp().
 
   /// The number of the pass that has the destination to itself. Only one pass at a time is given out while the
   /// destination is probed or ramps up, or for an event that may crash the relay. Other workers wait for that pass
@@ -44,73 +56,6 @@ struct Gate::Shared {
   std::uint64_t reported_outages{0};
   bool is_reported_down{false};
   bool is_reported_failing{false};
-};
-
-/// What holds for one store's gate alone. The shared mutex guards it.
-struct Gate::Own {
-  Duration clock_offset{0};            ///< See FlowSettings.
-  bool was_last_batch_refused{false};  ///< Its last batch found the destination unavailable.
-  std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries;  ///< See LockedGate::add_hanging_delivery().
-};
-
-/// Holds a gate's lock for as long as it lives, and gives access to the state behind it. The Gate's own methods take
-/// the same lock, so they must not be called meanwhile.
-///
-/// The flow control has a time of its own: the store's time, plus an offset that grows whenever the store's clock is
-/// set back. So this time never goes back, and no rule of the flow control has to allow for that.
-class LockedGate {
- public:
-  /// Pass the route's `retry` policy in order to ask the flow control what a failure costs.
-  explicit LockedGate(const Gate& gate, const RetryPolicy* retry = nullptr, Duration timeout = Duration{0})
-      : gate_(gate),
-        shared_(*gate.shared_),
-        lock_(shared_.mutex),
-        settings_{shared_.breaker_options, retry, timeout, gate.own_->clock_offset} {}
-
-  [[nodiscard]] DestinationFlow& flow() const noexcept { return shared_.flow; }
-  /// Returns the flow control of the destination as a whole. flow() also has one for each endpoint that is in trouble.
-  [[nodiscard]] FlowControl& whole_destination() const noexcept { return shared_.flow.whole_destination(); }
-  [[nodiscard]] const FlowSettings& settings() const noexcept { return settings_; }
-  /// Returns the flow control's time for this time of the store.
-  Timestamp flow_time_from_store_time(Timestamp now) noexcept;
-  [[nodiscard]] Timestamp to_store_time(Timestamp time) const noexcept { return time - settings_.clock_offset; }
-  /// Stamps something that happens at `time` of the flow control. Each stamp has a higher sequence number than the last
-  /// and no earlier time, so the stamps of all workers are in one order.
-  SequencedTime next_sequenced_time(Timestamp time) noexcept {
-    return shared_.last_sequenced_time = {std::max(shared_.last_sequenced_time.time, time),
-                                          shared_.last_sequenced_time.sequence_number + 1};
-  }
-
-  /// Returns a pass for at most `most` events. It is for none while the destination is paused, is down, is being tried
-  /// by another worker, or has had all that its rate allows. `now` is the flow control's time.
-  [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
-  /// These two work like Gate::isolate() and Gate::next_time(), but take the flow control's time.
-  [[nodiscard]] bool isolate(Gate::Pass& pass, Timestamp now);
-  [[nodiscard]] Timestamp next_admission_time(Timestamp now);
-  [[nodiscard]] bool is_isolating() const noexcept { return shared_.single_event_passes_left > 0; }
-  /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
-  Gate::Report account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
-  /// Ends the series of failures ("run") of an endpoint or of the whole destination, although this relay has delivered
-  /// nothing there. `emptied_at` is set if the reason is that no failed event is left in the store.
-  void end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
-  /// Lists a delivery that hangs among the gate's endpoints that are down, for as long as `delivery` lives. This is
-  /// only for display, and holds back no event.
-  void add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const;
-  [[nodiscard]] std::vector<PausedEndpoint> hanging_deliveries() const;
-  /// A destination that is paused for a long outage is tried only once in each probe interval. Returns when the current
-  /// interval ends, or nullopt if there is none or it is over.
-  [[nodiscard]] std::optional<Timestamp> probe_interval_end(Timestamp now) const noexcept;
-
- private:
-  /// Returns how many events a pass may be for. Unless that is kUnlimited, one worker at a time gets one.
-  [[nodiscard]] std::size_t max_events_per_pass(Timestamp now) const noexcept;
-  [[nodiscard]] Gate::Attempts count_attempts(std::span<const Outcome> outcomes, Timestamp now);
-  void add_to_tally(std::span<const Outcome> outcomes, Timestamp now);
-
-  const Gate& gate_;
-  Gate::Shared& shared_;
-  std::unique_lock<std::mutex> lock_;
-  FlowSettings settings_;
 };
 
 }  // namespace waybill

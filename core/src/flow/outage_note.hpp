@@ -20,6 +20,9 @@ struct EndpointFailureRun {
   bool operator==(const EndpointFailureRun&) const = default;
 };
 using EndpointFailureRuns = std::vector<EndpointFailureRun>;
+/// This limit for each destination keeps the metadata entry small. Each relay finds out about further endpoints by
+/// itself.
+inline constexpr std::size_t kMaxStoredFailureRuns = 20;
 
 /// One line of the metadata entry.
 struct StoredOutage : Outage {

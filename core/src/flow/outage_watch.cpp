@@ -7,81 +7,18 @@
 // one check writes the gates' news to the note, takes over the runs that it finds there, appends the events that
 // announce pauses and resumptions, and finally pauses or resumes the gates as the note says.
 //
-// A gate's "tally" counts its successful and failed batches. A gate's time is ahead of the store's by its
-// `clock_offset`, so a run is shifted by that whenever it passes between the two.
+// A gate's "tally" counts its successful and failed batches.
 
 #include <algorithm>
 #include <unordered_map>
 #include <utility>
 
 #include "base/utf8.hpp"
-#include "flow/gate_state.hpp"
 #include "flow/outage_note.hpp"
 #include "waybill/detail/pacer.hpp"
 #include "waybill/wait.hpp"
 
 namespace waybill {
-namespace {
-
-/// Keeps the metadata entry small. Each relay finds out about further endpoints by itself.
-constexpr std::size_t kMaxStoredFailureRuns = 20;
-
-/// Returns the gate's runs of failures that other relays should know of, in the store's time. `were_noted` selects
-/// either those that are already recorded in the store, or those that are not.
-EndpointFailureRuns lasting_failure_runs(const LockedGate& gate, bool were_noted) {
-  EndpointFailureRuns runs;
-  gate.flow().for_each_flow_control([&](const FailureUnit& unit, const FlowControl& flow) {
-    if (flow.is_failure_run_lasting() && flow.is_failure_run_stored() == were_noted &&
-        runs.size() < kMaxStoredFailureRuns)
-      runs.push_back({unit, shifted_in_time(*flow.failure_run(), -gate.settings().clock_offset)});
-  });
-  return runs;
-}
-
-auto matches_failure_unit(const FailureUnit& unit) {
-  return [&unit](const EndpointFailureRun& one) { return one.unit == unit; };
-}
-
-/// Returns the runs to record, given the `noted` ones that the store has now. A recorded run is over once any relay has
-/// delivered since it began. A relay adds its own run only once, so another relay can end the run by removing it.
-EndpointFailureRuns failure_runs_to_store(const Gate& shared, EndpointFailureRuns noted, Timestamp now) {
-  const LockedGate gate(shared);
-  std::erase_if(noted, [&](EndpointFailureRun& one) {
-    // A run that lies in the future was recorded before the clock was set back.
-    if (is_ahead(one.run.joined, now)) one.run = shifted_in_time(one.run, now - one.run.joined);
-    const FlowControl* const own = gate.flow().find_or_add(one.unit);
-    const Duration offset = gate.settings().clock_offset;
-    if (own == nullptr || own->is_failure_run_over(shifted_in_time(one.run, offset))) return true;
-    if (own->failure_run()) one.run.merge(shifted_in_time(*own->failure_run(), -offset));
-    return false;
-  });
-  for (EndpointFailureRun& one : lasting_failure_runs(gate, false))
-    if (noted.size() < kMaxStoredFailureRuns &&
-        std::none_of(noted.begin(), noted.end(), matches_failure_unit(one.unit)))
-      noted.push_back(std::move(one));
-  return noted;
-}
-
-/// Makes the gate's runs agree with those `noted` in the store. Returns whether that has changed the gate.
-bool adopt_stored_failure_runs(const Gate& shared, const EndpointFailureRuns& noted) {
-  LockedGate gate(shared);
-  bool has_changed = false;
-  for (const EndpointFailureRun& own : lasting_failure_runs(gate, true)) {
-    if (std::any_of(noted.begin(), noted.end(), matches_failure_unit(own.unit))) continue;
-    gate.end_failure_run(own.unit, std::nullopt);
-    has_changed = true;
-  }
-  for (const EndpointFailureRun& one : noted) {
-    const FailureRun run = shifted_in_time(one.run, gate.settings().clock_offset);
-    FlowControl* const own = gate.flow().find_or_add(one.unit);
-    if (own == nullptr || own->is_failure_run_over(run)) continue;
-    has_changed = has_changed || own->failure_run() != run;
-    own->merge_stored_failure_run(run);
-  }
-  return has_changed;
-}
-
-}  // namespace
 
 // Only new outcomes change the record: a failure begins an outage or pauses the destination, and a delivery ends the
 // outage. Copying a gate's current state would be wrong, since a relay that has had no event to try knows nothing of
@@ -162,14 +99,10 @@ bool OutageWatch::Impl::is_check_due(Duration stopwatch) {
   for (WatchedDestination& one : watched_destinations_) {
     one.current_tally = one.gate->tally();
     needs_check_ = needs_check_ || one.has_new_successes() || one.has_new_failures();
-    const LockedGate gate(*one.gate);
-    gate.flow().for_each_flow_control([this](const FailureUnit&, const FlowControl& flow) {
-      has_failure_runs_ = has_failure_runs_ || flow.failure_run();
-    });
+    has_failure_runs_ = has_failure_runs_ || one.gate->shortest_pause_of_runs({});
     // The gate has news if it has a run that is not stored yet and would fit, or if its stored runs have changed.
-    const EndpointFailureRuns noted = lasting_failure_runs(gate, true);
-    needs_check_ = needs_check_ ||
-                   (noted.size() < kMaxStoredFailureRuns && !lasting_failure_runs(gate, false).empty()) ||
+    const EndpointFailureRuns noted = one.gate->lasting_runs(true);
+    needs_check_ = needs_check_ || (noted.size() < kMaxStoredFailureRuns && !one.gate->lasting_runs(false).empty()) ||
                    !std::is_permutation(noted.begin(), noted.end(), one.stored_runs.begin(), one.stored_runs.end());
     // Each further failure of a destination that answers quickly would cost a check, so only the first is urgent.
     const bool begins = one.pause_after && one.has_new_failures() && !one.has_outage;
@@ -202,8 +135,7 @@ void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
   for (WatchedDestination& one : watched_destinations_) {
     if (one.has_new_successes()) (void)end_outage(outages, one.key, now, {});
     if (one.pause_after && one.has_new_failures()) begin_or_pause_outage(one, outages, now);
-    set_stored_failure_runs(outages, one.key,
-                            failure_runs_to_store(*one.gate, stored_failure_runs(outages, one.key), now));
+    set_stored_failure_runs(outages, one.key, one.gate->runs_to_store(stored_failure_runs(outages, one.key), now));
   }
 }
 
@@ -212,26 +144,17 @@ void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
 // Returns whether it has ended any.
 bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, Timestamp now, Duration stopwatch) {
   constexpr Pacing kSearchPacing{200, std::chrono::seconds{2}, std::chrono::minutes{10}};
-  constexpr std::size_t kMostAsked = 20;
   if (stopwatch < next_failed_events_search_at_) return false;
   bool has_ended = false;
   for (const WatchedDestination& one : watched_destinations_) {
     if (!one.has_failed_events) continue;
-    std::vector<std::pair<FailureUnit, bool>> idle;
-    Timestamp asked_at;
-    {
-      LockedGate gate(*one.gate);
-      asked_at = gate.flow_time_from_store_time(now);
-      gate.flow().for_each_flow_control([&](const FailureUnit& unit, const FlowControl& flow) {
-        if (flow.is_probe_overdue(asked_at) && idle.size() < kMostAsked) idle.emplace_back(unit, flow.is_failing());
-      });
-    }
-    for (const auto& [unit, is_failing] : idle)
-      if (!one.has_failed_events(store, unit, is_failing)) {
-        LockedGate(*one.gate).end_failure_run(unit, asked_at);
-        has_ended = true;
-      }
-    if (!idle.empty()) next_failed_events_search_at_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
+    bool has_asked = false;
+    const auto has_failed_events = [&](const FailureUnit& unit, bool counts_dead) {
+      has_asked = true;
+      return one.has_failed_events(store, unit, counts_dead);
+    };
+    has_ended = one.gate->end_idle_runs(now, has_failed_events) || has_ended;
+    if (has_asked) next_failed_events_search_at_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
   }
   return has_ended;
 }
@@ -239,13 +162,9 @@ bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, 
 // The interval grows with the flow control's pauses, so that long trouble costs few reads of the store.
 Duration OutageWatch::Impl::failure_runs_check_interval(Timestamp now) const {
   std::optional<Duration> shortest;
-  for (const WatchedDestination& one : watched_destinations_) {
-    const LockedGate gate(*one.gate);
-    gate.flow().for_each_flow_control([&](const FailureUnit&, const FlowControl& flow) {
-      const Duration pause = flow.next_pause_length(now + gate.settings().clock_offset, gate.settings());
-      if (flow.failure_run()) shortest = std::min(shortest.value_or(pause), pause);
-    });
-  }
+  for (const WatchedDestination& one : watched_destinations_)
+    if (const std::optional<Duration> pause = one.gate->shortest_pause_of_runs(now))
+      shortest = std::min(shortest.value_or(*pause), *pause);
   return std::max<Duration>(shortest.value_or(Duration{0}) / 3, std::chrono::seconds{1});
 }
 
@@ -285,10 +204,7 @@ void OutageWatch::Impl::warn(const std::exception& error) {
 // appended. `stopwatch` is the present on a monotonic clock. `at_once` is set for the last check before the relay
 // stops.
 bool OutageWatch::Impl::check_outages(IEventRepository& store, Duration stopwatch, bool at_once) {
-  const auto has_run = [](const WatchedDestination& one) {
-    const LockedGate gate(*one.gate);
-    return !lasting_failure_runs(gate, false).empty();
-  };
+  const auto has_run = [](const WatchedDestination& one) { return !one.gate->lasting_runs(false).empty(); };
   // That check is forced, by pretending that all timers have run out, only if there is an outage or a run of failures
   // to write about.
   const bool is_last = at_once && (!outages_.empty() ||
@@ -306,7 +222,7 @@ bool OutageWatch::Impl::check_outages(IEventRepository& store, Duration stopwatc
     for (WatchedDestination& one : watched_destinations_) {
       one.stored_tally = one.current_tally;
       one.stored_runs = stored_failure_runs(outages_, one.key);
-      has_changed_gates = adopt_stored_failure_runs(*one.gate, one.stored_runs) || has_changed_gates;
+      has_changed_gates = one.gate->adopt_runs(one.stored_runs) || has_changed_gates;
     }
     has_announced = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
     announce_outages(store, outages_, log_);

@@ -65,4 +65,18 @@ Duration AgeLimit::age_of(const Event& event, Timestamp now) const {
   return now - (start < last_clock_jump_to_ ? std::min(start + total_clock_jump_, last_clock_jump_to_) : start);
 }
 
+// The event is rejected and cancelled in one step, as with `cancel_dead`. That counts an attempt, which is how
+// subscriptions tell that only the route has given up.
+void AgeLimit::cancel_too_old(std::vector<Event>& events, const Route& route, const RelayOptions& options,
+                              Timestamp now, PendingSettlements& done) {
+  std::erase_if(events, [&, most = route.max_age.value_or(Duration::max())](const Event& event) {
+    if (age_of(event, now) <= most || is_critical(options, event.event_type)) return false;
+    done.add({token_of(event), Command::reject, {}, std::string(kOlderThanMaxAge), true, route.name}, &route,
+             event.event_type);
+    done.event_infos.back().is_too_old = true;
+    record_settlement(event, done.settlements.back(), now);
+    return true;
+  });
+}
+
 }  // namespace waybill

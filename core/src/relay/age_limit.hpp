@@ -8,7 +8,7 @@
 
 #include <unordered_map>
 
-#include "waybill/event_repository.hpp"
+#include "relay/pending_settlements.hpp"
 
 namespace waybill {
 
@@ -27,6 +27,9 @@ class AgeLimit {
   void observe_clock(Timestamp now, Duration stopwatch);
   /// Returns how old the claimed event is at least.
   [[nodiscard]] Duration age_of(const Event& event, Timestamp now) const;
+  /// Takes out the events that are older than the route's max_age, and cancels them.
+  void cancel_too_old(std::vector<Event>& events, const Route& route, const RelayOptions& options, Timestamp now,
+                      PendingSettlements& done);
   /// Call it with each settlement of an event that has a limit.
   void record_settlement(const Event& event, const Settlement& settlement, Timestamp now);
 

@@ -95,9 +95,9 @@ std::vector<BegunEvent*> Window::begin_batch() {
   batch.reserve(most);
   for (auto entry = claim->entries.begin(); entry != claim->entries.end() && batch.size() < most; ++entry) {
     if (entry->state != State::waiting) continue;
-    const Throttle::Decision answer = try_to_begin(*entry, most, now);
-    if (answer == Throttle::Decision::give_back) continue;
-    if (answer != Throttle::Decision::begun) break;
+    const Gate::Decision answer = try_to_begin(*entry, most, now);
+    if (answer == Gate::Decision::give_back) continue;
+    if (answer != Gate::Decision::begun) break;
     entry->budget = claim->settings.budget_per_delivery - used;
     entry->times.is_batched_with_previous = !batch.empty();
     batch.push_back(&*entry);

@@ -16,7 +16,7 @@ namespace waybill {
 class BatchSender final : public ISender {
  public:
   /// The arguments must outlive it.
-  BatchSender(Route& route, Window& window, const LogSink& log) : route_(route), window_(window), log_(log) {}
+  BatchSender(const Route& route, Window& window, const LogSink& log) : route_(route), window_(window), log_(log) {}
 
   [[nodiscard]] std::size_t slots() const override { return 1; }
   /// Sends one batch. It ignores both arguments, since it needs the batch methods of the Window that it was given.
@@ -31,7 +31,7 @@ class BatchSender final : public ISender {
   [[nodiscard]] std::optional<std::vector<Outcome>> call_transport(std::span<const Event> events,
                                                                    Duration budget) const;
 
-  Route& route_;
+  const Route& route_;
   Window& window_;
   const LogSink& log_;
   bool sends_one_by_one_{false};  ///< A batch has made the transport throw.

@@ -12,23 +12,11 @@
 namespace waybill {
 namespace {
 
-/// A batch begins no further event after this many failures such as timeouts in a row (a 429 is not counted). The
-/// relay's flow control can't stop it, because it sees the outcomes only when the whole batch has ended.
-constexpr int kMaxAmbiguousFailuresInARow = 16;
-
 /// Gives each delivery what is left of the batch's time, and begins none for an endpoint that is unavailable.
 class BatchDeadlineSender final : public ForwardingSender {
  public:
   BatchDeadlineSender(ISender& inner, Duration end, Duration timeout)
       : ForwardingSender(inner), batch_deadline_(end), timeout_(timeout) {}
-
-  /// Turns a 502 or a timeout into `retry` if the endpoint has answered for other events of the batch, and so is up.
-  void resolve_ambiguous_failure(const Event& event, Outcome& outcome) const {
-    if (!costs_attempt_unless_down(outcome) || !answering_endpoints_.contains(Endpoint::of(outcome.endpoint, event)))
-      return;
-    outcome.kind = Outcome::Kind::retry;
-    outcome.maybe_all = false;
-  }
 
  private:
   BegunEvent* begin_next() override {
@@ -38,20 +26,14 @@ class BatchDeadlineSender final : public ForwardingSender {
     return apply_batch_deadline(next);
   }
   [[nodiscard]] bool is_endpoint_unavailable(const Event& event) const {
-    return is_destination_down_ || ambiguous_failure_streak_ >= kMaxAmbiguousFailuresInARow ||
+    return is_destination_down_ ||
            (!unavailable_endpoints_.empty() && unavailable_endpoints_.contains(Endpoint::of(endpoint_fields_, event)));
   }
   void record_endpoint_outcome(const Event& event, const Outcome& outcome) {
     if (outcome.endpoint.any()) endpoint_fields_ = outcome.endpoint;
-    if (costs_attempt_unless_down(outcome)) {
-      ++ambiguous_failure_streak_;
-    } else if (outcome.kind == Outcome::Kind::unavailable) {
-      is_destination_down_ = is_destination_down_ || !outcome.endpoint.any();
-      unavailable_endpoints_.insert(Endpoint::of(endpoint_fields_, event));
-    } else if (outcome.kind != Outcome::Kind::not_attempted) {
-      ambiguous_failure_streak_ = 0;
-      answering_endpoints_.insert(Endpoint::of(endpoint_fields_, event));
-    }
+    if (outcome.kind != Outcome::Kind::unavailable || costs_attempt_unless_down(outcome)) return;
+    is_destination_down_ = is_destination_down_ || !outcome.endpoint.any();
+    unavailable_endpoints_.insert(Endpoint::of(endpoint_fields_, event));
   }
   BegunEvent* begin_follower(BegunEvent& last) override {
     return apply_batch_deadline(ForwardingSender::begin_follower(last));
@@ -81,9 +63,7 @@ class BatchDeadlineSender final : public ForwardingSender {
       deliveries_with_short_timeout_;  ///< The deliveries that got less time than the transport's timeout.
   EndpointFields endpoint_fields_{shared_by()};
   std::set<Endpoint> unavailable_endpoints_;
-  std::set<Endpoint> answering_endpoints_;  ///< The endpoints that have accepted, failed or rejected an event.
   bool is_destination_down_{false};
-  int ambiguous_failure_streak_{0};
 };
 
 }  // namespace
@@ -91,8 +71,8 @@ class BatchDeadlineSender final : public ForwardingSender {
 std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> events, Duration budget, Duration timeout) {
   if (events.empty()) return {};
   const Duration end = steady_time() + budget;
-  Window window(steady_time, nullptr);
-  window.set_slots(sender.slots());
+  Window window(steady_time);
+  window.set_sender(sender.slots());
   window.add_borrowed(events, {.start_deadline = end - shortest_try(timeout, budget) + Duration{1}});
   BatchDeadlineSender limited(sender, end, timeout);
   try {
@@ -107,9 +87,7 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
     sender.abandon();
     throw;
   }
-  std::vector<Outcome> outcomes = std::move(window.take_ended().front().outcomes);
-  for (std::size_t at = 0; at < events.size(); ++at) limited.resolve_ambiguous_failure(events[at], outcomes[at]);
-  return outcomes;
+  return std::move(window.take_ended().front().outcomes);
 }
 
 }  // namespace waybill

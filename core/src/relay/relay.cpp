@@ -1,12 +1,11 @@
 // One step of a relay, which is the only part of a route's delivery that claims and settles events in the store.
 //
-//     events:   store --claim--> Dispatcher --> Window --> transport
-//     outcomes: transport --> Window --> OutcomeSettler --settle--> store
+//     events:   store --claim--> Lane --> transport
+//     outcomes: transport --> Lane --settle--> store
 //
 // Relay::step() collects the outcomes that are due, recovers expired leases, and then records the outcomes and claims
-// further events in one call of the store. The Gate (flow control and rate limit) says how many events a claim may
-// take, the Window (the buffer of claimed events) which of them may be sent, and OutcomeSettler what each outcome means
-// for its event. For what happens after a failure, such as an HTTP 429, read the top of flow_control.hpp.
+// further events in one call of the store. Each route that has a transport has a Lane, whose header shows the way of an
+// event. For what happens after a failure, such as an HTTP 429, read the top of flow_control.hpp.
 //
 // An outcome stays in memory until the store has answered for it, so an error of the store loses none. A crash does
 // lose them: the leases then expire, and the events are delivered again.
@@ -19,11 +18,14 @@
 #include "waybill/relay.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "base/invariant.hpp"
-#include "relay/dispatcher.hpp"
+#include "relay/age_limit.hpp"
+#include "relay/lane.hpp"
 #include "relay/running.hpp"
 #include "relay/undelivered_log.hpp"
 #include "waybill/detail/pacer.hpp"
@@ -41,51 +43,21 @@ void skip_locked_rows(std::span<Settlement> settlements) {
 
 }  // namespace
 
-void InFlight::add(std::span<const Event> events) {
-  const std::lock_guard lock(mutex_);
-  for (const Event& event : events) tokens_.insert_or_assign(event.id, token_of(event));
-}
-
-void InFlight::remove(std::span<const Settlement> settlements) {
-  const std::lock_guard lock(mutex_);
-  for (const Settlement& settlement : settlements) {
-    const auto found = tokens_.find(settlement.token.id);
-    if (found != tokens_.end() && found->second == settlement.token) tokens_.erase(found);
-  }
-}
-
-std::vector<Token> InFlight::tokens() const {
-  const std::lock_guard lock(mutex_);
-  std::vector<Token> copy;
-  copy.reserve(tokens_.size());
-  for (const auto& [id, token] : tokens_) copy.push_back(token);
-  return copy;
-}
-
-std::size_t InFlight::size() const {
-  const std::lock_guard lock(mutex_);
-  return tokens_.size();
-}
-
 class Relay::Impl {
  public:
-  Impl(IEventRepository& repository, std::vector<Route> routes, RelayOptions options, std::function<double()> random,
-       ITelemetry& telemetry, LogSink log)
-      : dispatcher(
-            std::move(routes), std::move(options), std::move(random), telemetry, log,
-            [this] { return last_known_time(); }, repository.store_traits()),
-        repository_(repository),
-        telemetry_(telemetry),
-        log_(std::move(log)) {}
+  Impl(IEventRepository& repository, std::vector<Route> given_routes, RelayOptions options,
+       std::function<double()> random, ITelemetry& telemetry, LogSink log);
 
   [[nodiscard]] StepResult step();
   StepResult finish();
   [[nodiscard]] bool is_settled() {
-    return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() &&
-           dispatcher.held_event_count() == 0;
+    return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() && held_event_count() == 0;
   }
 
-  Dispatcher dispatcher;
+  std::vector<Route> routes;
+  std::deque<Lane> lanes;  ///< There is one for each route that has a transport.
+  /// Another thread runs the sender of the only lane, while steps go on. Otherwise a step sends what it has claimed.
+  bool delivers_beside_steps{false};
   InFlight in_flight;
   std::uint64_t full_scan_requests{0};  ///< The number of calls of Relay::look_everywhere().
 
@@ -95,9 +67,26 @@ class Relay::Impl {
   }
   /// Returns the store's time, read anew only while the windows hold events. Their deliveries advance a gate's time, so
   /// the gate would then mistake an old reading for a clock that was set back.
-  [[nodiscard]] Timestamp time_for_gates() {
-    return dispatcher.held_event_count() > 0 ? last_known_time() : last_store_time_;
+  [[nodiscard]] Timestamp time_for_gates() { return held_event_count() > 0 ? last_known_time() : last_store_time_; }
+  [[nodiscard]] std::size_t held_event_count() {
+    std::size_t sum = 0;
+    for (Lane& lane : lanes) sum += lane.held_event_count();
+    return sum;
   }
+  [[nodiscard]] const Route* route_of(std::string_view channel, const std::optional<std::string>& topic) const {
+    const std::size_t at = first_match(routes, channel, topic);
+    return at < routes.size() ? &routes[at] : nullptr;
+  }
+  /// One lane's part in a claim.
+  struct Share {
+    Lane* lane;
+    Gate::Pass pass;
+    std::vector<Event> events{};
+  };
+  [[nodiscard]] std::vector<Share> admit(ClaimRequest& request);
+  void divide(std::vector<Event> claimed, std::span<Share> shares, PendingSettlements& done);
+  void dispatch(std::vector<Event> claimed, std::vector<Share> shares);
+  [[nodiscard]] PendingSettlements new_settlements();
   void recover_expired_leases(Timestamp now, StepResult& result);
   void collect_settlements();
   void settle_claim_and_dispatch(StepResult& result);
@@ -114,7 +103,9 @@ class Relay::Impl {
   void log(LogLevel level, const std::string& line) const;
 
   IEventRepository& repository_;
-  const RelayOptions& options_{dispatcher.options()};
+  const StoreTraits traits_{repository_.store_traits()};
+  RelayOptions options_;
+  std::function<double()> random_;
   ITelemetry& telemetry_;
   LogSink log_;
   PendingSettlements unsettled_;  ///< The outcomes that the next call of the store records.
@@ -129,7 +120,34 @@ class Relay::Impl {
   std::optional<Timestamp> next_lease_recovery_at_;
   Timestamp last_store_time_{};
   UndeliveredLog undelivered_log_;
+  AgeLimit age_limit_{traits_};
+  std::size_t claim_count_{0};
 };
+
+Relay::Impl::Impl(IEventRepository& repository, std::vector<Route> given_routes, RelayOptions options,
+                  std::function<double()> random, ITelemetry& telemetry, LogSink log)
+    : routes(std::move(given_routes)),
+      repository_(repository),
+      options_(std::move(options)),
+      random_(std::move(random)),
+      telemetry_(telemetry),
+      log_(std::move(log)) {
+  if (routes.empty()) throw ConfigError("a relay needs at least one destination");
+  require_valid(options_, routes);
+  const auto has_transport = [](const Route& route) { return route.transport != nullptr; };
+  const auto own = std::find_if(routes.begin(), routes.end(), has_transport);
+  delivers_beside_steps = options_.on_work && std::count_if(routes.begin(), routes.end(), has_transport) == 1 &&
+                          (options_.overlap || own->transport->window_sender() != nullptr);
+  // Another thread can't ask the store for the time.
+  Lane::Context context{options_.stopwatch, delivers_beside_steps, random_, telemetry_, log_};
+  if (!delivers_beside_steps) {
+    context.stopwatch = [this] { return last_known_time().time_since_epoch(); };
+    options_.overlap = false;
+    options_.on_outcomes = nullptr;
+  }
+  for (const Route& route : routes)
+    if (route.transport) lanes.emplace_back(route, options_, context).find_sender();
+}
 
 Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptions options,
              std::function<double()> random, ITelemetry& telemetry, LogSink log)
@@ -140,13 +158,19 @@ Relay::~Relay() = default;
 
 StepResult Relay::step() { return impl_->step(); }
 StepResult Relay::finish() { return impl_->finish(); }
-bool Relay::deliver(Duration wait) { return impl_->dispatcher.deliver(wait); }
-std::optional<Duration> Relay::step_due_in() { return impl_->dispatcher.step_due_in(); }
+bool Relay::deliver(Duration wait) { return impl_->delivers_beside_steps && impl_->lanes.front().deliver(wait); }
+std::optional<Duration> Relay::step_due_in() {
+  return impl_->delivers_beside_steps ? impl_->lanes.front().step_due_in() : std::nullopt;
+}
 InFlight& Relay::in_flight() noexcept { return impl_->in_flight; }
-const std::vector<Route>& Relay::routes() const noexcept { return impl_->dispatcher.routes(); }
+const std::vector<Route>& Relay::routes() const noexcept { return impl_->routes; }
 bool Relay::settled() const noexcept { return impl_->is_settled(); }
-void Relay::request_stop() noexcept { impl_->dispatcher.request_stop(); }
-void Relay::interrupt() noexcept { impl_->dispatcher.interrupt(); }
+void Relay::request_stop() noexcept {
+  for (Lane& lane : impl_->lanes) lane.request_stop();
+}
+void Relay::interrupt() noexcept {
+  for (Lane& lane : impl_->lanes) lane.interrupt();
+}
 void Relay::look_everywhere() noexcept { ++impl_->full_scan_requests; }
 
 StepResult Relay::Impl::step() {
@@ -158,16 +182,17 @@ StepResult Relay::Impl::step() {
       for (Settlement& outcome : outcomes->settlements)
         if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_store_time_ - now;
   last_store_time_ = now;
-  for (RouteWindow* const window : dispatcher.windows()) {
-    has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
+  for (Lane& lane : lanes) {
+    has_slow_events_ = lane.check_slow_deliveries() || has_slow_events_;
     // Outcomes may be collected early in order to share the commit of the claim, but a write-once claim has no commit.
-    if (window->has_due_outcomes(repository_.write_once() == nullptr)) collect_settlements();
+    if (lane.has_due_outcomes(repository_.write_once() == nullptr)) collect_settlements();
   }
   if (now < last_locked_retry_at_ || now >= last_locked_retry_at_ + locked_retry_delay_)
     retry_locked_settlements(result);
   recover_expired_leases(now, result);
   settle_claim_and_dispatch(result);
-  dispatcher.set_next_due(result, time_for_gates());
+  const Timestamp ended = time_for_gates();
+  for (Lane& lane : lanes) lane.set_next_due(result, ended);
   schedule_locked_retry(result);
   undelivered_log_.flush_if_due(now, log_);
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
@@ -176,46 +201,115 @@ StepResult Relay::Impl::step() {
 
 // Turns the deliveries that have ended into settlements in `unsettled_`. Nothing is written yet.
 void Relay::Impl::collect_settlements() {
-  if (dispatcher.held_event_count() == 0) return;
-  PendingSettlements done;
-  dispatcher.collect_settlements(last_known_time(), done);
+  if (held_event_count() == 0) return;
+  PendingSettlements done = new_settlements();
+  const Timestamp now = last_known_time();
+  for (Lane& lane : lanes) lane.take_settlements(now, done);
   queue_for_settlement(std::move(done));
 }
 
-// Records `unsettled_`, claims as many events as the gates and windows admit, and hands them to the dispatcher. It sets
-// `result.more` if the caller should step again without waiting. A "pass" is a gate's permit for the claim.
-void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
-  ClaimRequest request = options_.claim;
+PendingSettlements Relay::Impl::new_settlements() {
+  PendingSettlements done;
+  if (std::any_of(routes.begin(), routes.end(), [](const Route& route) { return route.max_age.has_value(); }))
+    done.on_settlement = std::bind_front(&AgeLimit::record_settlement, &age_limit_);
+  return done;
+}
+
+// One claim serves all routes, because a store can pass over the events of other routes quickly only for as long as
+// its claims name the same ones.
+std::vector<Relay::Impl::Share> Relay::Impl::admit(ClaimRequest& request) {
   request.full_scan = full_scan_requests;
   if (options_.partitions) request.partitions = options_.partitions();
-  if (request.partitions.bits == 0) request.limit = 0;
-  Dispatcher::Passes passes = dispatcher.admit(request, time_for_gates());
+  std::size_t most = request.partitions.bits != 0 ? options_.claim.limit : 0;
+  const Timestamp now = time_for_gates();
+  std::vector<Share> shares;
+  for (const Route& route : routes) {
+    if (route.max_age && options_.stopwatch) age_limit_.observe_clock(now, options_.stopwatch());
+    if (!route.transport) {
+      request.routes.push_back({route.pattern, false});
+      continue;
+    }
+    Lane& lane = lanes[shares.size()];
+    if (shares.emplace_back(Share{&lane, lane.admit(request, most, now)}).pass.is_single()) most = 1;
+  }
+  request.limit = std::min(request.limit, most);
+  return shares;
+}
+
+// With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
+// of its aggregate is released for a later claim.
+void Relay::Impl::divide(std::vector<Event> claimed, std::span<Share> shares, PendingSettlements& done) {
+  if (shares.size() == 1) {
+    shares.front().events = std::move(claimed);
+    return;
+  }
+  std::map<std::pair<std::string, std::string>, const Route*> routes_of_aggregates;
+  for (Event& event : claimed) {
+    const Route* const route = route_of(event.publish_channel, event.topic);
+    const auto share = std::ranges::find(shares, route, [](const Share& one) { return &one.lane->route(); });
+    const Route*& first =
+        routes_of_aggregates.try_emplace({event.aggregate_type, event.aggregate_id}, route).first->second;
+    if (first != route && options_.claim.ordering == Ordering::aggregate) first = nullptr;
+    if (share == shares.end())
+      done.release(event);
+    else if (first == nullptr)
+      share->lane->release(event, done);
+    else
+      share->events.push_back(std::move(event));
+  }
+}
+
+void Relay::Impl::dispatch(std::vector<Event> claimed, std::vector<Share> shares) {
+  PendingSettlements done = new_settlements();
+  const std::size_t count = claimed.size();
+  divide(std::move(claimed), shares, done);
+  // The routes take turns in going first, since a slow one may use up the time of those after it.
+  std::rotate(shares.begin(), shares.begin() + static_cast<std::ptrdiff_t>(claim_count_++ % shares.size()),
+              shares.end());
+  bool has_work = false;
+  for (auto& [lane, pass, events] : shares) {
+    const Timestamp now = last_known_time();
+    const Route& route = lane->route();
+    if (route.max_age && options_.stopwatch) age_limit_.observe_clock(now, options_.stopwatch());
+    if (route.max_age) age_limit_.cancel_too_old(events, route, options_, now, done);
+    // The row gets this limit with its first failure, so an event that arrives at once costs no write for it.
+    for (Event& event : events) event.max_retry_count = attempt_limit(route, traits_, event.id, event.max_retry_count);
+    has_work = lane->add(std::move(events), count, std::move(pass), now, done);
+    if (delivers_beside_steps || !has_work) continue;
+    while (has_work) has_work = lane->deliver(Duration{0});
+    lane->take_settlements(last_known_time(), done);
+  }
+  queue_for_settlement(std::move(done));
+  if (has_work) options_.on_work();
+}
+
+// Records `unsettled_`, claims as many events as the lanes admit, and hands them over. It sets `result.more` if the
+// caller should step again without waiting.
+void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
+  ClaimRequest request = empty_claim(options_);
+  std::vector<Share> shares = admit(request);
   std::vector<Event> claimed = settle_and_claim(request, result);
   const bool is_full = claimed.size() == request.limit || result.more;
-  for (RouteWindow* const window : dispatcher.windows()) window->set_store_may_have_more(is_full);
+  for (Lane& lane : lanes) lane.set_store_may_have_more(is_full);
   if (claimed.empty()) {
-    passes.clear();
+    shares.clear();
     // A write-once store writes its deferred rows when there is nothing to claim, but not when the claim was skipped
     // because the window is full. `looked` says that the store was really asked for events.
     const bool has_written =
-        (result.looked || dispatcher.held_event_count() == 0 || has_slow_events_) && repository_.write_deferred();
+        (result.looked || held_event_count() == 0 || has_slow_events_) && repository_.write_deferred();
     // write_deferred() also claims the rows of slow events. wait_for_work() reports only commits since the last claim,
     // so one more step must look for the events that were committed just before that one.
     result.more = result.more || has_written || has_slow_events_;
     // A relay with slow work gives up its partitions only when all those rows are written.
     const auto is_slow = [](const Route& route) { return route.transport != nullptr && route.gate->is_slow(); };
-    has_slow_events_ =
-        has_slow_events_ && has_written && std::any_of(dispatcher.routes().begin(), dispatcher.routes().end(), is_slow);
+    has_slow_events_ = has_slow_events_ && has_written && std::any_of(routes.begin(), routes.end(), is_slow);
     return;
   }
-  PendingSettlements done;
-  if (dispatcher.accept_claimed_events(std::move(claimed), std::move(passes), last_known_time(), done))
-    options_.on_work();
-  queue_for_settlement(std::move(done));
+  dispatch(std::move(claimed), std::move(shares));
   // With empty windows, the caller steps again because something was claimed. Otherwise it waits for outcomes.
-  if (dispatcher.held_event_count() > 0)
+  if (held_event_count() > 0)
     result.more = result.more || has_slow_events_ || !unsettled_.settlements.empty() ||
-                  (is_full && dispatcher.route_window().claim_capacity().events > 0);
+                  (is_full && lanes.front().room().events > 0);
 }
 
 void Relay::Impl::queue_for_settlement(PendingSettlements done) {
@@ -240,7 +334,7 @@ void Relay::Impl::mark_superseded(std::span<const Event> claimed) {
                  token_of(event) == locked_settlements_.settlements[at].token;
         });
   drop_superseded(locked_settlements_);
-  for (RouteWindow* const window : dispatcher.windows()) window->window().mark_superseded(claimed);
+  for (Lane& lane : lanes) lane.window().mark_superseded(claimed);
 }
 
 void Relay::Impl::drop_superseded(PendingSettlements& outcomes) {
@@ -257,7 +351,7 @@ void Relay::Impl::drop_superseded(PendingSettlements& outcomes) {
 void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettlements::EventInfo& origin,
                                StepResult& result) {
   ++result.fenced;
-  telemetry_.count("events_fenced_total", {dispatcher.route_name(origin.route_index), origin.event_type}, 1);
+  telemetry_.count("events_fenced_total", {name_of(origin.route), origin.event_type}, 1);
   log(LogLevel::warning, "event " + std::to_string(settlement.token.id) + ": the lease was lost before " +
                              std::string(to_string(settlement.command)) + " was recorded; it may be delivered again");
 }
@@ -267,12 +361,12 @@ void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettle
 StepResult Relay::Impl::finalize_step_result(StepResult result) {
   // The heartbeat would extend the lease of any other event in flight for ever.
   if (are_invariant_checks_enabled())
-    invariant(in_flight.size() <= dispatcher.held_event_count() + unsettled_.settlements.size() +
-                                      locked_settlements_.settlements.size(),
-              "each event in flight is in a window, or its outcome waits to be recorded");
+    invariant(
+        in_flight.size() <= held_event_count() + unsettled_.settlements.size() + locked_settlements_.settlements.size(),
+        "each event in flight is in a window, or its outcome waits to be recorded");
   unreported_counts_.next_due = result.next_due;
   add_step_counts(result, std::exchange(unreported_counts_, {}));
-  result.under_way = dispatcher.held_event_count();
+  result.under_way = held_event_count();
   if (result.under_way > 0) {
     result.limited = true;
     result.at_rest = false;
@@ -284,17 +378,16 @@ StepResult Relay::Impl::finalize_step_result(StepResult result) {
 // nothing. Only when nothing else is left does it wait for the rows that other transactions have locked.
 StepResult Relay::Impl::finish() {
   StepResult result;
-  for (RouteWindow* const window : dispatcher.windows()) {
-    window->window().give_back();
-    has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
+  for (Lane& lane : lanes) {
+    lane.window().give_back();
+    has_slow_events_ = lane.check_slow_deliveries() || has_slow_events_;
   }
   collect_settlements();
   settle(unsettled_, result);
   retry_locked_settlements(result);
   undelivered_log_.flush(log_);
   if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
-  if (locked_settlements_.settlements.empty() || dispatcher.held_event_count() > 0)
-    return finalize_step_result(std::move(result));
+  if (locked_settlements_.settlements.empty() || held_event_count() > 0) return finalize_step_result(std::move(result));
   for (Settlement& settlement : locked_settlements_.settlements) settlement.skip_locked = false;
   apply_settle_statuses(locked_settlements_, repository_.settle(locked_settlements_.settlements), result);
   return finalize_step_result(std::move(result));
@@ -344,7 +437,13 @@ void Relay::Impl::recover_expired_leases(Timestamp now, StepResult& result) {
   settle(unsettled_, result);
   retry_locked_settlements(result);
   PendingSettlements expiries;
-  for (const ExpiredLease& lease : leases) dispatcher.settle_expired_lease(lease, now, expiries);
+  for (ExpiredLease lease : leases) {
+    const Route* const route = route_of(lease.publish_channel, lease.topic);
+    // An expiry stores no limit, so the row's own holds too.
+    std::int32_t& limit = lease.max_retry_count;
+    if (route != nullptr) limit = std::min(limit, attempt_limit(*route, traits_, lease.token.id, limit));
+    settle_expired_lease(lease, route, options_, now, expiries);
+  }
   settle(expiries, result);
 }
 
@@ -366,10 +465,10 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   if (in_flight.size() < held + claimed.size()) mark_superseded(claimed);
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
   for (const Event& event : exchanged.claimed.dead) {
-    const std::size_t route = first_match(dispatcher.routes(), event.publish_channel, event.topic);
+    const Route* const route = route_of(event.publish_channel, event.topic);
     ++result.dead;
-    telemetry_.count("events_dead_total", {dispatcher.route_name(route), event.event_type}, 1);
-    undelivered_log_.add_dead(dispatcher.route_name(route), event.event_no, event.fail_reason.value_or(""));
+    telemetry_.count("events_dead_total", {name_of(route), event.event_type}, 1);
+    undelivered_log_.add_dead(route, event.event_no, event.fail_reason.value_or(""));
   }
   result.claimed += claimed.size();
   result.looked = request.limit > 0;
@@ -404,7 +503,7 @@ void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<
     // An expiry may name an event that this relay still holds, and whose lease the heartbeat has just extended.
     if (!is_expiry) in_flight.remove({&settlement, 1});
     ++result.settled;
-    const Labels labels{dispatcher.route_name(origin.route_index), origin.event_type};
+    const Labels labels{name_of(origin.route), origin.event_type};
     if (statuses[at] == SettleStatus::fenced) {
       // A fenced expiry only means that the lease was extended, or that another relay has recovered the event first.
       if (!is_expiry) count_fenced(settlement, origin, result);
@@ -416,11 +515,11 @@ void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<
     }
     if (origin.is_too_old) {
       ++result.expired;
-      undelivered_log_.add_expired(labels.route, dispatcher.routes()[origin.route_index].max_age.value_or(Duration{0}));
+      undelivered_log_.add_expired(labels.route, origin.route->max_age.value_or(Duration{0}));
       telemetry_.count("events_expired_total", labels, 1);
     } else if (is_failure(settlement.command) && !settlement.next_retry_time) {
       ++result.dead;
-      undelivered_log_.add_dead(labels.route, origin.event_no, settlement.reason);
+      undelivered_log_.add_dead(origin.route, origin.event_no, settlement.reason);
       telemetry_.count("events_dead_total", labels, 1);
     }
   }

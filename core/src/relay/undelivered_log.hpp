@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/utf8.hpp"
+#include "relay/pending_settlements.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/telemetry.hpp"
 #include "waybill/time.hpp"
@@ -21,8 +22,10 @@ class UndeliveredLog {
   static constexpr Duration kSummaryInterval = std::chrono::seconds{10};
 
   /// `event_no` is empty if the relay has not read the event, as when its lease has run out.
-  void add_dead(std::string_view destination, std::string_view event_no, std::string_view reason) {
-    UnloggedSummary& unlogged = unlogged_[std::string(destination)];
+  /// The route is nullptr if the event has none.
+  void add_dead(const Route* route, std::string_view event_no, std::string_view reason) {
+    UnloggedSummary& unlogged = unlogged_[std::string(name_of(route))];
+    if (route != nullptr) unlogged.advice = route->advice;
     ++unlogged.dead_count;
     unlogged.last_event_no = event_no;
     unlogged.last_reason = reason;
@@ -55,6 +58,7 @@ class UndeliveredLog {
     std::uint64_t dead_count{0};
     std::string last_event_no{};
     std::string last_reason{};
+    std::string advice{};
     std::uint64_t expired_count{0};
     Duration max_age{0};
   };
@@ -64,7 +68,8 @@ class UndeliveredLog {
     const std::string event = one.last_event_no.empty() ? "an event" : utf8::for_message(one.last_event_no);
     return event +
            (one.dead_count == 1 ? " is dead: " : " and " + std::to_string(one.dead_count - 1) + " more are dead: ") +
-           utf8::for_message(one.last_reason, kLongestReason);
+           utf8::for_message(one.last_reason, kLongestReason) +
+           (one.dead_count == 1 || one.advice.empty() ? "" : "; " + one.advice);
   }
 
   std::map<std::string, UnloggedSummary> unlogged_;

@@ -8,7 +8,7 @@
 //
 // An entry stays in `awaiting_predecessor` until all earlier ones of its aggregate have ended, since their failure may
 // void its outcome. One that is given back goes straight from `waiting` to `ended`. A waiting entry is "ready" if it is
-// the first of an aggregate with nothing under way. The Throttle applies the flow control to each delivery.
+// the first of an aggregate with nothing under way. The Gate applies the flow control to each delivery.
 
 #include "relay/window.hpp"
 
@@ -31,7 +31,7 @@ constexpr const char* kBehindFailureReason = "an earlier event of its aggregate 
 bool stops_aggregate(const ClaimSettings& terms, const Event& event, const Outcome& outcome) {
   // At a failing destination an event may be spared its last attempt, so only a rejection is sure to make it dead.
   const bool dies =
-      terms.was_failing_at_claim ? outcome.kind == Outcome::Kind::rejected : makes_event_dead(event, outcome);
+      terms.condition.was_failing ? outcome.kind == Outcome::Kind::rejected : makes_event_dead(event, outcome);
   return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
          !(terms.dead_head == DeadHead::skip && dies);
 }
@@ -44,6 +44,7 @@ bool Window::add(std::vector<Event> events, ClaimSettings terms) {
   const std::lock_guard lock(mutex_);
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
   insert(claim, claim.events_with_long_texts ? *claim.events_with_long_texts : claim.owned_events);
+  flow_time_at_zero_ = claim.settings.flow_time_at_zero;
   load_.last_start_at = now;
   events_added_.notify_one();
   check_invariants();
@@ -85,11 +86,13 @@ void Window::set_limits(const WindowLimits& limits) {
   const std::size_t slots = limits_.slots;
   limits_ = limits;
   limits_.slots = slots;
+  sender_load_.largest_batch = limits.max_claim_size;
 }
 
-void Window::set_slots(std::size_t slots) {
+void Window::set_sender(std::size_t slots, Duration timeout) {
   const std::lock_guard lock(mutex_);
-  limits_.slots = slots;
+  sender_load_.slots = limits_.slots = slots;
+  sender_load_.timeout = timeout;
 }
 
 WindowLoad Window::load() {
@@ -215,11 +218,11 @@ BegunEvent* Window::begin_next() {
   const std::lock_guard lock(mutex_);
   for (std::size_t at = 0; at < ready_entries_.size();) {
     Entry& entry = *ready_entries_[at];
-    const Throttle::Decision answer = try_to_begin(entry, 0, now);
-    if (answer == Throttle::Decision::begun) return &entry;
-    if (answer == Throttle::Decision::destination_at_limit) break;
+    const Gate::Decision answer = try_to_begin(entry, 0, now);
+    if (answer == Gate::Decision::begun) return &entry;
+    if (answer == Gate::Decision::destination_at_limit) break;
     // An entry that was given back has left the queue, so `at` is already the next one.
-    if (answer == Throttle::Decision::wait) ++at;
+    if (answer == Gate::Decision::wait) ++at;
   }
   return nullptr;
 }
@@ -228,7 +231,7 @@ BegunEvent* Window::begin_follower(BegunEvent& last) {
   const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   Entry* const entry = static_cast<Entry&>(last).next_in_aggregate;
-  if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Throttle::Decision::begun)
+  if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Gate::Decision::begun)
     return nullptr;
   entry->is_follower = true;
   return entry;
@@ -257,7 +260,7 @@ void Window::end_all(const Outcome& outcome) {
       if (entry.state == State::under_way) lost.push_back(&entry);
   // A sender that fails before it begins anything would otherwise be called for ever.
   if (lost.empty() && !ready_entries_.empty())
-    if (Entry& first = *ready_entries_.front(); try_to_begin(first, 1, now) == Throttle::Decision::begun)
+    if (Entry& first = *ready_entries_.front(); try_to_begin(first, 1, now) == Gate::Decision::begun)
       lost.push_back(&first);
   const auto last = std::max_element(lost.rbegin(), lost.rend(), [](const Entry* a, const Entry* b) {
     return a->times.started_at < b->times.started_at;
@@ -284,9 +287,9 @@ Window::SendRoundResult Window::end_send_round() {
 Duration Window::await_paced_start(Duration longest) {
   const Duration now = stopwatch_time();
   std::unique_lock lock(mutex_);
-  const std::optional<Duration> opening = throttle_->take_next_paced_start();
+  const std::optional<Timestamp> opening = std::exchange(sender_load_.next_paced_start, std::nullopt);
   if (!opening) return longest;
-  const Duration wait = std::clamp(*opening - now, Duration{0}, longest);
+  const Duration wait = std::clamp(*opening - flow_time_at_zero_ - now, Duration{0}, longest);
   if (load_.under_way > 0) return wait;
   if (wait > Duration{0} && load_.waiting > 0) events_added_.wait_for(lock, wait);
   return Duration{0};
@@ -295,32 +298,32 @@ Duration Window::await_paced_start(Duration longest) {
 std::optional<Duration> Window::time_to_paced_start() {
   const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
-  const std::optional<Duration> opening = throttle_->take_next_paced_start();
-  return opening ? std::optional(*opening - now) : std::nullopt;
+  const std::optional<Timestamp> opening = std::exchange(sender_load_.next_paced_start, std::nullopt);
+  return opening ? std::optional(*opening - flow_time_at_zero_ - now) : std::nullopt;
 }
 
 // The methods below change the entries' states. Their callers hold the lock.
 
 /// Begins the entry, gives it back or leaves it waiting, and returns which. `together` is the size of the batch in
 /// which it would begin, or 0 if it begins by itself.
-Throttle::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
+Gate::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
   if (now >= entry.claim->settings.start_deadline) {
     entry.outcome.reason = "the batch's time is up";
     give_back_late(entry, now);
-    return Throttle::Decision::give_back;
+    return Gate::Decision::give_back;
   }
-  Throttle::Decision answer = Throttle::Decision::give_back;
+  Gate::Decision answer = Gate::Decision::give_back;
   if (is_delivery_paused()) {
     entry.outcome.reason = "the relay stops, or its destination was paused";
   } else {
-    const std::size_t slots = together != 0 ? limits_.max_claim_size : limits_.slots;
-    answer = throttle_ != nullptr ? throttle_->try_begin(*entry.event, slots, together, now, entry.ticket)
-                                  : Throttle::Decision::begun;
-    if (answer == Throttle::Decision::give_back) entry.outcome.reason = "the destination takes nothing now";
+    answer = gate_ != nullptr
+                 ? gate_->begin(*entry.event, sender_load_, together, flow_time_at_zero_ + now, entry.ticket)
+                 : Gate::Decision::begun;
+    if (answer == Gate::Decision::give_back) entry.outcome.reason = "the destination takes nothing now";
     if (entry.ticket.retry_after) entry.outcome.retry_after = entry.ticket.retry_after;
   }
-  if (answer == Throttle::Decision::begun) begin(entry, now);
-  if (answer == Throttle::Decision::give_back) give_back(entry, now);
+  if (answer == Gate::Decision::begun) begin(entry, now);
+  if (answer == Gate::Decision::give_back) give_back(entry, now);
   return answer;
 }
 
@@ -340,7 +343,7 @@ void Window::begin(Entry& entry, Duration now) {
 void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now) {
   invariant(entry.state == State::under_way, "only an event under way gets an outcome or is put back");
   delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, now);
-  if (throttle_ != nullptr) throttle_->end(*entry.event, outcome, entry.ticket, now);
+  if (gate_ != nullptr) gate_->end(*entry.event, outcome, sender_load_, entry.ticket, flow_time_at_zero_ + now);
   entry.state = state;
   entry.times.ended_at = now;
   --entry.aggregate->in_flight_count;

@@ -11,8 +11,8 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "flow/sender_load.hpp"
 #include "relay/delivery_time_average.hpp"
-#include "relay/throttle.hpp"
 #include "relay/window_load.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/gate.hpp"
@@ -34,9 +34,8 @@ struct ClaimSettings {
   Duration start_deadline{Duration::max()};  ///< Events that have not begun by then go back to the store.
   std::shared_ptr<Gate::Pass> pass{};        ///< The flow control's permit under which the events were claimed.
   bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
-  bool is_probe{false};              ///< The destination was down at the claim.
-  /// The destination was failing at the claim, so a failure costs no attempt.
-  bool was_failing_at_claim{false};
+  ConditionAtClaim condition{};
+  Timestamp flow_time_at_zero{};   ///< The gate's time at which the window's stopwatch showed 0.
   bool rejects_unreadable{false};  ///< An outcome with Outcome::is_unreadable makes its event dead at once.
 };
 
@@ -72,9 +71,9 @@ struct EndedEvents {
 ///    outcome `not_attempted`.
 class Window final : public IWindow {
  public:
-  /// The throttle may be nullptr, and must otherwise outlive it.
-  Window(std::function<Duration()> stopwatch, Throttle* throttle)
-      : stopwatch_(std::move(stopwatch)), throttle_(throttle) {}
+  /// The route's gate and retry policy must outlive it. Without a gate, events begin whenever their order allows.
+  explicit Window(std::function<Duration()> stopwatch, Gate* gate = nullptr, const RetryPolicy* retry = nullptr)
+      : stopwatch_(std::move(stopwatch)), gate_(gate), sender_load_{retry} {}
   [[nodiscard]] Duration stopwatch_time() const { return stopwatch_(); }
 
   // For the side that uses the store.
@@ -113,7 +112,8 @@ class Window final : public IWindow {
   /// Ends all deliveries under way, after the sender has thrown. An `unavailable` outcome applies to all of them. Any
   /// other applies only to the delivery that began last, and the rest count as not attempted.
   void end_all(const Outcome& outcome);
-  void set_slots(std::size_t slots);
+  /// Takes ISender::slots() and timeout().
+  void set_sender(std::size_t slots, Duration timeout = {});
 
   struct SendRoundResult {
     bool has_events_left;   ///< Events are left, so the caller must run the sender again.
@@ -160,7 +160,7 @@ class Window final : public IWindow {
     bool is_behind_failure{false};  ///< An earlier event of its aggregate was not delivered.
     bool is_follower{false};        ///< It began while the one before it was under way, by begin_follower().
     bool is_superseded{false};      ///< See mark_superseded().
-    Throttle::Ticket ticket{};
+    DeliveryTicket ticket{};
     EndedEvents::Times times{};
     Outcome outcome{};
   };
@@ -183,7 +183,7 @@ class Window final : public IWindow {
   void insert(Claim& claim, std::span<const Event> events);
   [[nodiscard]] std::size_t slots_in_use() const noexcept { return std::min(load_.under_way, limits_.slots); }
   [[nodiscard]] WindowLoad current_load();
-  [[nodiscard]] Throttle::Decision try_to_begin(Entry& entry, std::size_t together, Duration now);
+  [[nodiscard]] Gate::Decision try_to_begin(Entry& entry, std::size_t together, Duration now);
   void begin(Entry& entry, Duration now);
   void leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now);
   void finish(Entry& entry, Outcome outcome, Duration now);
@@ -201,12 +201,14 @@ class Window final : public IWindow {
   [[nodiscard]] static std::size_t check_and_count_entries(const Aggregate& aggregate);
 
   const std::function<Duration()> stopwatch_;
-  Throttle* const throttle_;
+  Gate* const gate_;
   mutable std::mutex mutex_;
+  SenderLoad sender_load_;
+  Timestamp flow_time_at_zero_{};  ///< That of the latest claim.
   std::condition_variable events_added_;
   std::list<Claim> claims_;
   std::unordered_map<std::uint64_t, Aggregate> aggregates_;
-  std::deque<Entry*> ready_entries_;  ///< The events that wait only for a slot or the throttle, oldest first.
+  std::deque<Entry*> ready_entries_;  ///< The events that wait only for a slot or the gate, oldest first.
   std::uint64_t last_entry_number_{0};
   WindowLimits limits_;
   WindowLoad load_;

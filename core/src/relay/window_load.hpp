@@ -13,7 +13,7 @@
 
 namespace waybill {
 
-/// The limits of a window. RouteWindow::update_limits() works them out anew before each use.
+/// The limits of a window. Lane::update_limits() works them out anew before each use.
 struct WindowLimits {
   std::size_t slots{1};                ///< The most deliveries that the sender can have under way.
   std::size_t events_per_delivery{1};  ///< The number of events in one delivery.

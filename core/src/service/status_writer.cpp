@@ -14,7 +14,6 @@
 #include "admin/holdups.hpp"
 #include "base/utf8.hpp"
 #include "control/known_sources.hpp"
-#include "flow/gate_state.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill {
@@ -186,9 +185,7 @@ void StatusWriter::write_route_states(IEventRepository& store) noexcept {
     bool changed = written_routes_.empty() || closing_;
     std::map<std::string, std::uint64_t> expiries = dependencies_.sampler.expired();
     for (std::size_t at = 0; at < routes.size(); ++at) {
-      const Gate& gate = *dependencies_.plan.gates[at];
-      routes[at].destination = gate.state();
-      routes[at].has_proportional_pauses = LockedGate(gate).settings().has_proportional_pauses();
+      routes[at].destination = dependencies_.plan.gates[at]->state();
       if (const auto its = expiries.find(routes[at].pattern.to_string()); its != expiries.end())
         routes[at].expired = its->second - written_expired_counts_[its->first];
       if (closing_) routes[at].longest_pause = Duration{0};

@@ -13,80 +13,10 @@
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
-#include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
-#include "waybill/sender.hpp"
 
 namespace waybill {
 namespace {
-
-const char* outcome_text_for_log(Outcome::Kind kind) {
-  switch (kind) {
-    case Outcome::Kind::delivered:
-      return "delivered";
-    case Outcome::Kind::retry:
-      return "failed";
-    case Outcome::Kind::rejected:
-      return "rejected";
-    case Outcome::Kind::unavailable:
-      return "destination unavailable";
-    case Outcome::Kind::not_attempted:
-      break;
-  }
-  return "not attempted";
-}
-
-// A decorator that writes each delivery and its outcome to the debug log.
-class LoggedTransport final : public ITransport {
- public:
-  LoggedTransport(std::unique_ptr<ITransport> inner, std::string route, std::function<void(std::string_view)> debug)
-      : inner_(std::move(inner)), route_(std::move(route)), debug_log_(std::move(debug)) {}
-
-  [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    debug_log_(route_ + " is given " + counted(events.size(), "event"));
-    std::vector<Outcome> outcomes = inner_->deliver(events, budget);
-    for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) log(events[at], outcomes[at]);
-    return outcomes;
-  }
-  [[nodiscard]] std::string finished() const override { return inner_->finished(); }
-  [[nodiscard]] ISender* window_sender() override {
-    if (ISender* inner = sender_ ? nullptr : inner_->window_sender()) sender_ = std::make_unique<Sender>(*inner, *this);
-    return sender_.get();
-  }
-
- private:
-  class Sender final : public ForwardingSender {
-   public:
-    Sender(ISender& inner, const LoggedTransport& transport) : ForwardingSender(inner), transport_(transport) {}
-
-   private:
-    BegunEvent* begin_next() override { return log_start(ForwardingSender::begin_next()); }
-    BegunEvent* begin_follower(BegunEvent& last) override { return log_start(ForwardingSender::begin_follower(last)); }
-    void end(BegunEvent& delivery, Outcome outcome) override {
-      transport_.log(*delivery.event, outcome);
-      ForwardingSender::end(delivery, std::move(outcome));
-    }
-    BegunEvent* log_start(BegunEvent* begun) const {
-      if (begun != nullptr)
-        transport_.debug_log_(transport_.route_ + " is given " + shown_number(begun->event->event_no));
-      return begun;
-    }
-
-    const LoggedTransport& transport_;
-  };
-
-  void log(const Event& event, const Outcome& outcome) const {
-    debug_log_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
-               counted(event.event_payload.size(), "byte") + ", attempt " +
-               std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_text_for_log(outcome.kind) +
-               (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
-  }
-
-  std::unique_ptr<ITransport> inner_;
-  std::string route_;
-  std::function<void(std::string_view)> debug_log_;
-  std::unique_ptr<Sender> sender_;
-};
 
 /// Validates the routes, puts them in the order in which they are tried, and sets their numbers of workers. A store
 /// that has subscriptions but no route gets the route to kHandoverUrl, which sends nothing and only finishes events.
@@ -214,7 +144,6 @@ OpenContext StorePlan::transport_context() const {
 
 std::unique_ptr<ITransport> StorePlan::decorate_transport(const std::string& name,
                                                           std::unique_ptr<ITransport> inner) const {
-  if (options.debug) inner = std::make_unique<LoggedTransport>(std::move(inner), name, transport_context().debug);
   return options.wrap_transport ? options.wrap_transport(name, std::move(inner)) : std::move(inner);
 }
 

@@ -43,7 +43,7 @@ struct StorePlan {
   [[nodiscard]] std::string partition_group(bool writes_once) const;
   /// Returns what the transports of this store are opened with.
   [[nodiscard]] OpenContext transport_context() const;
-  /// Adds the debug log and ServiceOptions::wrap_transport.
+  /// Applies ServiceOptions::wrap_transport.
   [[nodiscard]] std::unique_ptr<ITransport> decorate_transport(const std::string& name,
                                                                std::unique_ptr<ITransport> inner) const;
   /// Serves as RelayRunner::OpenRoutes.

@@ -13,7 +13,6 @@
 
 #include <algorithm>
 
-#include "flow/gate_state.hpp"
 #include "relay/age_limit.hpp"
 #include "relay/running.hpp"
 #include "runner/predecessors.hpp"
@@ -141,7 +140,7 @@ std::optional<WriteOnce> StoreService::open_write_once() {
 bool StoreService::have_waiting_types_changed() {
   std::size_t waiting = 0;
   for (std::size_t at = 0; at < plan_.gates.size(); ++at)
-    waiting += plan_.served.routes[at].event_types.empty() ? LockedGate(*plan_.gates[at]).hanging_deliveries().size()
+    waiting += plan_.served.routes[at].event_types.empty() ? plan_.gates[at]->hanging_deliveries().size()
                                                            : plan_.gates[at]->state().endpoints_paused;
   return waiting_type_count_.exchange(waiting) != waiting;
 }

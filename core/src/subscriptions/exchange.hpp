@@ -18,7 +18,7 @@ namespace waybill::subscribed {
 struct OpenLease {
   Id subscription{0};
   std::int64_t version{0};  ///< The version is the fencing token, and rises with each change of `claim`.
-  std::shared_ptr<Dispatcher> dispatcher{};
+  std::shared_ptr<Lane> lane{};
   /// The deliveries whose outcomes are not recorded yet, with the time of the last claim.
   ClaimedDeliveries claim{};
   /// The time of the last claim on the relay's stopwatch.
@@ -30,11 +30,11 @@ struct OpenLease {
   bool is_lost{false};  ///< Another relay has taken over, or the answer to a commit was lost.
 
   [[nodiscard]] bool is_fully_settled() const {
-    return pending_settlements.settlements.empty() && dispatcher->held_event_count() == 0;
+    return pending_settlements.settlements.empty() && lane->held_event_count() == 0;
   }
-  /// Has the dispatcher turn the deliveries that have ended into settlements in `pending_settlements`.
+  /// Has the lane turn the deliveries that have ended into settlements in `pending_settlements`.
   void collect_outcomes(Duration time) {
-    dispatcher->collect_settlements(claim.time + (time - claimed_at), pending_settlements);
+    lane->take_settlements(claim.time + (time - claimed_at), pending_settlements);
   }
 };
 
@@ -46,7 +46,7 @@ struct LeaseChange {
   std::int64_t version{0};
   /// Its `events` are only the newly claimed ones.
   ClaimedDeliveries claim{};
-  Dispatcher::Passes passes{};  ///< The flow control's permits under which those events were claimed.
+  Gate::Pass pass{};  ///< The flow control's permit under which those events were claimed.
   bool is_lost{false};
   Duration claimed_at{0};
 };

@@ -17,7 +17,6 @@
 
 #include "deliveries.hpp"
 #include "fan_out.hpp"
-#include "flow/gate_state.hpp"
 #include "flow/noted_failing.hpp"
 #include "relay/running.hpp"
 #include "waybill/byte_budget.hpp"
@@ -46,17 +45,13 @@ constexpr Duration kShortestPostponement = kLongestPostponement / 64;
 // `step`, so that the postponed deliveries share their next transactions.
 DeliveryQueue::Postponement make_postponement(const Gate& gate, const RouteRule& rule, Timestamp now) {
   if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) return nullptr;
-  Outcome at_endpoint;
-  at_endpoint.endpoint = rule.endpoints ? rule.endpoints->fields : rule.retries->fields;
-  return [&gate, at_endpoint, now](const Event& event) -> std::optional<Timestamp> {
-    const LockedGate locked(gate);
-    const FlowControl& flow = locked.flow().flow_control_for(event, at_endpoint);
+  return [&gate, now](const Event& event) -> std::optional<Timestamp> {
+    const std::optional<Duration> pause = gate.pause_at_endpoint(event, now);
     // An endpoint that is only slow, or ramps up, still takes deliveries, so its backlog shrinks without this.
-    if (flow.condition() == DestinationCondition::up) return std::nullopt;
+    if (!pause) return std::nullopt;
     Duration step = kLongestPostponement;
-    if (const Duration pause = flow.next_pause_length(now + locked.settings().clock_offset, locked.settings());
-        pause < step)
-      while (step > kShortestPostponement && step > pause / 2) step /= 2;
+    if (*pause < step)
+      while (step > kShortestPostponement && step > *pause / 2) step /= 2;
     return now + step - now.time_since_epoch() % step;
   };
 }
@@ -115,9 +110,9 @@ bool needs_unbatched_settlement(const OpenLease& lease) {
 struct LeaseUpdater::ClaimPlan {
   DueSubscription due_subscription;
   std::shared_ptr<OpenLease> open_lease;  ///< The lease that goes on, if any.
-  std::shared_ptr<Dispatcher> dispatcher;
+  std::shared_ptr<Lane> lane;
   ClaimRequest request;
-  Dispatcher::Passes passes;
+  Gate::Pass pass;
   // The claim examines `request.limit` deliveries, and takes at most this many.
   std::size_t max_deliveries;
   InFlightDeliveries in_flight;
@@ -174,7 +169,7 @@ void LeaseUpdater::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables:
     exchange_outcome_.dead_lettered.emplace_back(lease.get(), place);
   for (const Id event : settled.to_dequeue) arrived.emplace_back(id, event);
   lease->history.record(txn_, id);
-  copy_destination_state(progress, lease->dispatcher->routes().front().gate->state());
+  copy_destination_state(progress, lease->lane->route().gate->state());
   if (change.claim.rows.empty()) return progress.end_lease(options_.claim.owner);
   for (Ids* events : {&stored.event_ids, &stored.given_up_event_ids})
     std::erase_if(*events, [&](Id event) { return ended.contains(event); });
@@ -242,14 +237,13 @@ bool LeaseUpdater::prepare_claim(const DueSubscription& one, Timestamp unstepped
 
 // Ends another relay's expired lease. As on a route, each delivery in it spends an attempt.
 void LeaseUpdater::recover_expired_lease(const DueSubscription& one, const BatchLease& expired) {
-  OpenLease& lease =
-      *exchange_outcome_.recovered_leases.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
+  OpenLease& lease = *exchange_outcome_.recovered_leases.emplace_back(new_lease(one.id, one.worker->lane(txn_.now)));
   DeliveryQueue queue(txn_, one.id);
   lease.claim = queue.rebuild_claim(expired.event_ids, one.worker->subscription());
   for (const Event& event : lease.claim.events)
-    lease.dispatcher->settle_expired_lease({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
-                                            event.publish_channel, event.topic},
-                                           txn_.now, lease.pending_settlements);
+    settle_expired_lease({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
+                          event.publish_channel, event.topic},
+                         &lease.lane->route(), lease.lane->options(), txn_.now, lease.pending_settlements);
   for (const std::size_t place :
        queue.settle(lease.claim, expired.event_ids, lease.pending_settlements.settlements).dead_lettered)
     exchange_outcome_.dead_lettered.emplace_back(&lease, place);
@@ -261,13 +255,13 @@ void LeaseUpdater::recover_expired_lease(const DueSubscription& one, const Batch
 // Adds a plan if the subscription's gate and window take events now.
 void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
   Worker& worker = *one.worker;
-  const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
+  const std::shared_ptr<Lane> lane = worker.lane(txn_.now);
   const auto found = open_leases_.find(one.id);
   // A lease goes on only if it still has deliveries in memory. If the store has one of this relay's without those, the
   // answer to its COMMIT was lost, and execute_claim() replaces it.
   const bool goes_on = found != open_leases_.end() && !pending_change_of(found->second).claim.rows.empty();
   const std::shared_ptr<OpenLease> open = goes_on ? found->second : nullptr;
-  if (open && (pending_change_of(open).is_lost || open->dispatcher != dispatcher)) return;
+  if (open && (pending_change_of(open).is_lost || open->lane != lane)) return;
   std::size_t leased = 0;
   Timestamp other_lease_ends_at = Worker::kNoWork;
   for (const BatchLease& lease : txn_.progress(one.id)->leases) {
@@ -275,11 +269,11 @@ void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<
     leased += lease.event_ids.size() + lease.given_up_event_ids.size();
     other_lease_ends_at = std::min(other_lease_ends_at, lease.period.until);
   }
-  ClaimRequest request = dispatcher->options().claim;
+  std::size_t limit = lane->options().claim.limit;
   if (leased > 0) leased += open ? pending_change_of(open).claim.rows.size() : 0;
-  if (leased > 0)
-    request.limit = std::min(request.limit, kMaxLeasedDeliveries - std::min(kMaxLeasedDeliveries, leased));
-  Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
+  if (leased > 0) limit = std::min(limit, kMaxLeasedDeliveries - std::min(kMaxLeasedDeliveries, leased));
+  ClaimRequest request = empty_claim(lane->options());
+  Gate::Pass pass = lane->admit(request, limit, txn_.now);
   // The gate may admit nothing although its next_time() has come. Without a pause, each step would write in vain.
   if (request.limit == 0) {
     exchange_outcome_.next_work_at.emplace_back(one.id, txn_.now + kRecheckDuringProbe);
@@ -288,11 +282,11 @@ void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<
   const std::size_t most = request.limit;
   // The last claim met deliveries that must wait, and made them held. If only `most` were examined, a window with
   // little room would need many transactions to get past the rest of them.
-  if (worker.examines_full_batch) request.limit = std::max(dispatcher->options().claim.limit, kMinRowsExamined);
+  if (worker.examines_full_batch) request.limit = std::max(lane->options().claim.limit, kMinRowsExamined);
   InFlightDeliveries under_way(request.ordering, worker.aggregate_cache);
   if (open)
     for (const HeldDelivery& row : pending_change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
-  plans.push_back({one, open, dispatcher, std::move(request), std::move(passes), most, std::move(under_way),
+  plans.push_back({one, open, lane, std::move(request), std::move(pass), most, std::move(under_way),
                    DeliveryQueue(txn_, one.id), other_lease_ends_at});
 }
 
@@ -330,11 +324,10 @@ void LeaseUpdater::choose_candidates(std::vector<ClaimPlan>& plans, SharedSlots&
     Worker& worker = *plan.due_subscription.worker;
     worker.needs_unbatched_claim = fronts[at].first_due.has_value();
     if (worker.shares_thread())
-      plan.max_deliveries =
-          std::min(plan.max_deliveries, slots.claim_allowance(SharedSlots::used_by(*plan.dispatcher)));
+      plan.max_deliveries = std::min(plan.max_deliveries, slots.claim_allowance(SharedSlots::used_by(*plan.lane)));
     if (plan.max_deliveries == 0 || (worker.needs_unbatched_claim && ++unbatched_claim_count_ > kMaxUnbatchedClaims))
       continue;
-    if (const std::int32_t attempts = plan.dispatcher->routes().front().retry.attempts();
+    if (const std::int32_t attempts = plan.lane->route().retry.attempts();
         txn_.progress(plan.due_subscription.id)->policy_attempt_limit != attempts)
       txn_.edit_progress(plan.due_subscription.id).policy_attempt_limit = attempts;
     const DeliveryQueue::ClaimRound turn{worker.claim_count++,
@@ -375,17 +368,17 @@ bool LeaseUpdater::execute_claim(ClaimPlan& plan) {
   stored.period = Lease::starting(txn_.now, options_.claim.lease);
   stored.version = ++progress.last_lease_version;
   if (plan.open_lease) merge_earlier_claim(claim, pending_change_of(plan.open_lease).claim, txn_.tables);
-  exchange_outcome_.lease_changes[id] = {plan.open_lease ? plan.open_lease : new_lease(id, plan.dispatcher),
+  exchange_outcome_.lease_changes[id] = {plan.open_lease ? plan.open_lease : new_lease(id, plan.lane),
                                          stored.version,
                                          std::move(claim),
-                                         std::move(plan.passes),
+                                         std::move(plan.pass),
                                          false,
                                          options_.stopwatch()};
   return true;
 }
 
-std::shared_ptr<OpenLease> LeaseUpdater::new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const {
-  auto lease = std::make_shared<OpenLease>(OpenLease{id, 0, std::move(dispatcher)});
+std::shared_ptr<OpenLease> LeaseUpdater::new_lease(Id id, std::shared_ptr<Lane> lane) const {
+  auto lease = std::make_shared<OpenLease>(OpenLease{id, 0, std::move(lane)});
   lease->pending_settlements.observer = [&own = *lease, with_time = txn_.tables.has_fixed_create_time()](
                                             std::span<const Event> events, std::span<const Outcome> outcomes,
                                             Timestamp ended, Duration took) {

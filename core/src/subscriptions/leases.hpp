@@ -63,7 +63,7 @@ class LeaseUpdater {
   void exclude_other_relays_deliveries(std::vector<ClaimPlan>& plans);
   void choose_candidates(std::vector<ClaimPlan>& plans, SharedSlots& slots);
   [[nodiscard]] bool execute_claim(ClaimPlan& plan);
-  [[nodiscard]] std::shared_ptr<OpenLease> new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const;
+  [[nodiscard]] std::shared_ptr<OpenLease> new_lease(Id id, std::shared_ptr<Lane> lane) const;
 
   Transaction& txn_;
   const RelayOptions& options_;

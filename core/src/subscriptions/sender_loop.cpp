@@ -1,6 +1,6 @@
 // An event loop in which one thread delivers to all webhook subscriptions, and the transport that opens a
-// subscription's destination at its first use. Each subscription has a Dispatcher, which holds its claimed events and
-// runs its sender. A "turn" is one non-blocking call that lets a dispatcher begin deliveries and collect answers.
+// subscription's destination at its first use. Each subscription has a Lane, which holds its claimed events and
+// runs its sender. A "turn" is one non-blocking call that lets a lane begin deliveries and collect answers.
 // Between turns, the loop waits in one poller for the sockets of all senders.
 
 #include "sender_loop.hpp"
@@ -41,92 +41,92 @@ ISender* LazyTransport::window_sender() {
 
 /// Only the thread in run() uses this.
 struct SenderLoop::LoopState {
-  std::unordered_map<const Dispatcher*, DispatcherPtr> active_dispatchers;
-  std::vector<const Dispatcher*> run_queue;                 ///< These get a turn before the next wait.
-  std::multimap<Duration, const Dispatcher*> rate_wakeups;  ///< At these times a rate lets an event begin.
-  /// Nothing tells a sender of a pause or an interrupt, so all dispatchers get a turn periodically. This is the time of
+  std::unordered_map<const Lane*, LanePtr> active_lanes;
+  std::vector<const Lane*> run_queue;                 ///< These get a turn before the next wait.
+  std::multimap<Duration, const Lane*> rate_wakeups;  ///< At these times a rate lets an event begin.
+  /// Nothing tells a sender of a pause or an interrupt, so all lanes get a turn periodically. This is the time of
   /// the next such round.
   Duration next_advance_all_at{steady_time() + kInterruptLook};
   std::shared_ptr<IPoller> poller;
 };
 
-bool SenderLoop::add(DispatcherPtr dispatcher) {
+bool SenderLoop::add(LanePtr lane) {
   std::unique_lock lock(mutex_);
-  added_dispatchers_.push_back(std::move(dispatcher));
+  added_lanes_.push_back(std::move(lane));
   if (!std::exchange(is_running_, true)) return true;
-  dispatcher_added_.notify_one();
+  lane_added_.notify_one();
   // Only the first addition wakes the poller, since the loop then takes the whole list.
-  const std::shared_ptr<IPoller> poller = added_dispatchers_.size() == 1 ? poller_.lock() : nullptr;
+  const std::shared_ptr<IPoller> poller = added_lanes_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
   return false;
 }
 
-void SenderLoop::note_ready(const Dispatcher* key) {
+void SenderLoop::note_ready(const Lane* key) {
   std::unique_lock lock(mutex_);
-  ready_dispatchers_.push_back(key);
-  const std::shared_ptr<IPoller> poller = ready_dispatchers_.size() == 1 ? poller_.lock() : nullptr;
+  ready_lanes_.push_back(key);
+  const std::shared_ptr<IPoller> poller = ready_lanes_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
 }
 
-std::vector<SenderLoop::DispatcherPtr> SenderLoop::take_blocking_dispatchers() {
+std::vector<SenderLoop::LanePtr> SenderLoop::take_blocking_lanes() {
   const std::lock_guard lock(mutex_);
-  return std::exchange(blocking_dispatchers_, {});
+  return std::exchange(blocking_lanes_, {});
 }
 
-// Takes in the dispatchers that other threads have added or reported as ready. If none is left to serve, it returns
+// Takes in the lanes that other threads have added or reported as ready. If none is left to serve, it returns
 // false, and the next add() asks for another run.
-bool SenderLoop::take_pending_dispatchers(LoopState& running) {
+bool SenderLoop::take_pending_lanes(LoopState& running) {
   const std::lock_guard lock(mutex_);
   if (running.poller)
     poller_ = running.poller;
   else
     running.poller = poller_.lock();
-  for (DispatcherPtr& dispatcher : std::exchange(added_dispatchers_, {})) {
-    const Dispatcher* const key = running.run_queue.emplace_back(dispatcher.get());
-    running.active_dispatchers[key] = std::move(dispatcher);
+  for (LanePtr& lane : std::exchange(added_lanes_, {})) {
+    const Lane* const key = running.run_queue.emplace_back(lane.get());
+    running.active_lanes[key] = std::move(lane);
   }
-  running.run_queue.insert(running.run_queue.end(), ready_dispatchers_.begin(), ready_dispatchers_.end());
-  ready_dispatchers_.clear();
-  is_running_ = !running.active_dispatchers.empty();
+  running.run_queue.insert(running.run_queue.end(), ready_lanes_.begin(), ready_lanes_.end());
+  ready_lanes_.clear();
+  is_running_ = !running.active_lanes.empty();
   return is_running_;
 }
 
-// Gives the dispatcher one turn. It leaves the loop when it has no events left, or if its sender turns out to block and
+// Gives the lane one turn. It leaves the loop when it has no events left, or if its sender turns out to block and
 // so needs a thread of its own.
-void SenderLoop::advance_dispatcher(LoopState& running, const Dispatcher* key) {
-  const auto member = running.active_dispatchers.find(key);
-  if (member == running.active_dispatchers.end()) return;
-  const DispatcherPtr dispatcher = member->second;
-  if (!transport_of(*dispatcher).share_poller(running.poller, [this, key] { note_ready(key); })) {
-    running.active_dispatchers.erase(member);
+void SenderLoop::advance_lane(LoopState& running, const Lane* key) {
+  const auto member = running.active_lanes.find(key);
+  if (member == running.active_lanes.end()) return;
+  const LanePtr lane = member->second;
+  if (!transport_of(*lane).share_poller(running.poller, [this, key] { note_ready(key); })) {
+    running.active_lanes.erase(member);
     std::unique_lock lock(mutex_);
-    blocking_dispatchers_.push_back(dispatcher);
+    blocking_lanes_.push_back(lane);
     lock.unlock();
-    return dispatcher->options().on_outcomes();  // Wakes the relay, whose next step finds it a thread.
+    return lane->options().on_outcomes();  // Wakes the relay, whose next step finds it a thread.
   }
-  if (!dispatcher->deliver(Duration{0}))
-    running.active_dispatchers.erase(member);
-  else if (const std::optional<Duration> wait = dispatcher->route_window().window().time_to_paced_start())
+  if (!lane->deliver(Duration{0}))
+    running.active_lanes.erase(member);
+  else if (const std::optional<Duration> wait = lane->window().time_to_paced_start())
     running.rate_wakeups.emplace(steady_time() + *wait, key);
 }
 
 void SenderLoop::run() {
   LoopState running;
-  auto& [active_dispatchers, run_queue, rate_wakeups, next_advance_all_at, poller] = running;
-  while (take_pending_dispatchers(running)) {
+  auto& [active_lanes, run_queue, rate_wakeups, next_advance_all_at, poller] = running;
+  while (take_pending_lanes(running)) {
     const Duration now = steady_time();
     for (; !rate_wakeups.empty() && rate_wakeups.begin()->first <= now; rate_wakeups.erase(rate_wakeups.begin()))
       run_queue.push_back(rate_wakeups.begin()->second);
     if (now >= next_advance_all_at) {
       next_advance_all_at = now + kInterruptLook;
-      for (const auto& [key, dispatcher] : active_dispatchers) run_queue.push_back(key);
+      for (const auto& [key, lane] : active_lanes) run_queue.push_back(key);
     }
-    std::unordered_set<const Dispatcher*> served;
-    for (const Dispatcher* key : std::exchange(run_queue, {}))
-      if (served.insert(key).second) advance_dispatcher(running, key);
-    if (!take_pending_dispatchers(running)) return;
+    std::unordered_set<const Lane*> served;
+    for (const Lane* key : std::exchange(run_queue, {}))
+      if (served.insert(key).second) advance_lane(running, key);
+    if (!take_pending_lanes(running)) return;
     const Duration next =
         rate_wakeups.empty() ? next_advance_all_at : std::min(next_advance_all_at, rate_wakeups.begin()->first);
     const Duration wait = run_queue.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
@@ -135,7 +135,7 @@ void SenderLoop::run() {
       poller->poll(wait);
     } else {
       std::unique_lock lock(mutex_);
-      dispatcher_added_.wait_for(lock, wait, [this] { return !added_dispatchers_.empty(); });
+      lane_added_.wait_for(lock, wait, [this] { return !added_lanes_.empty(); });
     }
   }
 }

@@ -5,7 +5,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "relay/dispatcher.hpp"
+#include "relay/lane.hpp"
 
 namespace waybill::subscribed {
 
@@ -39,43 +39,43 @@ class LazyTransport final : public ITransport {
   bool has_poller_{false};
 };
 
-/// The dispatcher must be a subscription's.
-[[nodiscard]] inline LazyTransport& transport_of(const Dispatcher& dispatcher) {
-  return static_cast<LazyTransport&>(*dispatcher.routes().front().transport);
+/// The lane must be a subscription's.
+[[nodiscard]] inline LazyTransport& transport_of(const Lane& lane) {
+  return static_cast<LazyTransport&>(*lane.route().transport);
 }
 
 /// An event loop that delivers for all subscriptions whose senders never block. Thread-safe.
 ///
 /// With a thread for each webhook, threads and memory would grow with the number of slow receivers. Here one poller
-/// waits for the answers of all. A subscription's dispatcher gets a turn when its sender is ready or its rate limit
+/// waits for the answers of all. A subscription's lane gets a turn when its sender is ready or its rate limit
 /// lets an event begin, so one that only waits costs next to nothing. The loop has no thread of its own: add() tells
 /// the caller when to call run().
 class SenderLoop {
  public:
-  using DispatcherPtr = std::shared_ptr<Dispatcher>;
+  using LanePtr = std::shared_ptr<Lane>;
 
-  /// Adds a dispatcher that has events to deliver. Returns true if the loop is not running, so that the caller must
+  /// Adds a lane that has events to deliver. Returns true if the loop is not running, so that the caller must
   /// have a thread call run().
-  [[nodiscard]] bool add(DispatcherPtr dispatcher);
+  [[nodiscard]] bool add(LanePtr lane);
   /// Returns when no window has anything under way or waiting.
   void run();
-  /// Returns the dispatchers whose senders have turned out to block. The caller must deliver for them.
-  [[nodiscard]] std::vector<DispatcherPtr> take_blocking_dispatchers();
+  /// Returns the lanes whose senders have turned out to block. The caller must deliver for them.
+  [[nodiscard]] std::vector<LanePtr> take_blocking_lanes();
 
  private:
   struct LoopState;
 
-  [[nodiscard]] bool take_pending_dispatchers(LoopState& running);
-  void advance_dispatcher(LoopState& running, const Dispatcher* key);
-  void note_ready(const Dispatcher* key);
+  [[nodiscard]] bool take_pending_lanes(LoopState& running);
+  void advance_lane(LoopState& running, const Lane* key);
+  void note_ready(const Lane* key);
 
   std::mutex mutex_;
-  std::condition_variable dispatcher_added_;
+  std::condition_variable lane_added_;
   bool is_running_{false};
-  std::vector<DispatcherPtr> added_dispatchers_;
-  /// These dispatchers may have been destroyed, so the pointers serve only as keys.
-  std::vector<const Dispatcher*> ready_dispatchers_;
-  std::vector<DispatcherPtr> blocking_dispatchers_;
+  std::vector<LanePtr> added_lanes_;
+  /// These lanes may have been destroyed, so the pointers serve only as keys.
+  std::vector<const Lane*> ready_lanes_;
+  std::vector<LanePtr> blocking_lanes_;
   /// The senders own the poller, so its connections are closed with the last sender.
   std::weak_ptr<IPoller> poller_;
 };

@@ -21,11 +21,11 @@ class SharedSlots {
   explicit SharedSlots(std::size_t total) : total_slots_(total) {}
 
   /// Returns the slots that a window uses. Large events count for more, which bounds the memory of all windows too.
-  [[nodiscard]] static std::size_t used_by(Dispatcher& dispatcher) {
+  [[nodiscard]] static std::size_t used_by(Lane& lane) {
     constexpr std::size_t kBytesOfSlot = 128U << 10;
-    if (!transport_of(dispatcher).shares_thread()) return 0;
-    const WindowLoad load = dispatcher.route_window().window().load();
-    return std::max(dispatcher.route_window().slots_needed(load), load.bytes / kBytesOfSlot);
+    if (!transport_of(lane).shares_thread()) return 0;
+    const WindowLoad load = lane.window().load();
+    return std::max(lane.slots_needed(load), load.bytes / kBytesOfSlot);
   }
 
   void take(std::size_t slots) noexcept { used_slots_ += slots; }

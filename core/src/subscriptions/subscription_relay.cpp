@@ -58,10 +58,10 @@ class SubscriptionRelay::Impl {
     refresh_pacer_.make_due();
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return open_leases_.size(); }
-  void stop_dispatchers(void (Dispatcher::*tell)() noexcept) {
+  void stop_lanes(void (Lane::*tell)() noexcept) {
     const std::lock_guard lock(mutex_);
     is_stopping_ = true;
-    for (const auto& [id, lease] : open_leases_) (lease->dispatcher.get()->*tell)();
+    for (const auto& [id, lease] : open_leases_) (lease->lane.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
     return std::any_of(workers_.with_work().begin(), workers_.with_work().end(),
@@ -90,7 +90,7 @@ class SubscriptionRelay::Impl {
   void exchange(Transaction& txn, ExchangeOutcome& done, std::size_t room, bool is_running);
   void apply_committed(ExchangeOutcome& done, Step& step);
   void apply_lease_change(subscribed::LeaseChange& change, Step& step);
-  void schedule_delivery(const std::shared_ptr<Dispatcher>& dispatcher, Step& step);
+  void schedule_delivery(const std::shared_ptr<Lane>& lane, Step& step);
   void schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step);
   void step_scans_if_due();
   void expire_delivery_batch();
@@ -217,9 +217,8 @@ void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
 bool SubscriptionRelay::Impl::collect_outcomes(bool all) {
   bool has_any = false;
   for (const auto& [id, lease] : open_leases_) {
-    RouteWindow& window = lease->dispatcher->route_window();
-    (void)window.check_slow_deliveries();
-    if (all || window.has_due_outcomes()) lease->collect_outcomes(stopwatch_time());
+    (void)lease->lane->check_slow_deliveries();
+    if (all || lease->lane->has_due_outcomes()) lease->collect_outcomes(stopwatch_time());
     has_any = has_any || !lease->pending_settlements.settlements.empty();
   }
   return has_any;
@@ -305,23 +304,24 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
   for (const auto& [lease, place] : done.dead_lettered) {
-    const std::string_view name = lease->dispatcher->route_name(0);
+    const std::string_view name = lease->lane->route().name;
     const PendingSettlements::EventInfo& origin = lease->pending_settlements.event_infos[place];
     telemetry.count("events_dead_total", {name, origin.event_type}, 1);
-    undelivered_log_.add_dead(name, origin.event_no, lease->pending_settlements.settlements[place].reason);
+    undelivered_log_.add_dead(&lease->lane->route(), origin.event_no,
+                              lease->pending_settlements.settlements[place].reason);
   }
   result.dead = done.dead_lettered.size();
   for (const auto& lease : done.recovered_leases) {
     result.recovered += lease->claim.events.size();
     for (const Event& event : lease->claim.events)
-      telemetry.count("leases_recovered_total", {lease->dispatcher->route_name(0), event.event_type}, 1);
+      telemetry.count("leases_recovered_total", {lease->lane->route().name, event.event_type}, 1);
   }
   for (const OpenLease* lease : done.fenced_leases) {
     const std::size_t count = lease->pending_settlements.settlements.size();
     result.fenced += count;
-    telemetry.count("events_fenced_total", {lease->dispatcher->route_name(0)}, count);
+    telemetry.count("events_fenced_total", {lease->lane->route().name}, count);
     if (context_.log)
-      context_.log(LogLevel::warning, std::string(lease->dispatcher->route_name(0)) + ": the lease was lost before " +
+      context_.log(LogLevel::warning, lease->lane->route().name + ": the lease was lost before " +
                                           std::to_string(count) +
                                           " outcomes were recorded; they may be delivered again");
   }
@@ -352,15 +352,15 @@ void SubscriptionRelay::Impl::apply_lease_change(subscribed::LeaseChange& change
             "a lease knows of each delivery whether it is held");
   invariant(events.empty() || !change.is_lost, "nothing is claimed under a lease that is lost");
   if (are_invariant_checks_enabled() && !change.is_lost)
-    invariant(change.claim.rows.size() == lease.dispatcher->held_event_count() + events.size(),
+    invariant(change.claim.rows.size() == lease.lane->held_event_count() + events.size(),
               "a lease covers the deliveries in its window, and no others");
   lease.version = change.version;
   lease.claim = std::move(change.claim);
   lease.is_lost = change.is_lost;
-  if (lease.is_lost) lease.dispatcher->route_window().window().give_back();
+  if (lease.is_lost) lease.lane->window().give_back();
   {
     const std::lock_guard lock(mutex_);
-    if (is_stopping_) lease.dispatcher->request_stop();
+    if (is_stopping_) lease.lane->request_stop();
     open_leases_[lease.subscription] = change.lease;
   }
   if (events.empty()) return;
@@ -368,30 +368,30 @@ void SubscriptionRelay::Impl::apply_lease_change(subscribed::LeaseChange& change
   lease.claimed_at = change.claimed_at;
   lease.next_heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
   const Timestamp now = lease.claim.time + (stopwatch_time() - lease.claimed_at);
-  if (lease.dispatcher->accept_claimed_events(std::move(events), std::move(change.passes), now,
-                                              lease.pending_settlements))
-    schedule_delivery(lease.dispatcher, step);
+  const std::size_t count = events.size();
+  if (lease.lane->add(std::move(events), count, std::move(change.pass), now, lease.pending_settlements))
+    schedule_delivery(lease.lane, step);
 }
 
-void SubscriptionRelay::Impl::schedule_delivery(const std::shared_ptr<Dispatcher>& dispatcher, Step& step) {
-  if (!subscribed::transport_of(*dispatcher).shares_thread())
-    step.deliveries.emplace_back([dispatcher] {
-      while (dispatcher->deliver(kInterruptLook)) continue;
+void SubscriptionRelay::Impl::schedule_delivery(const std::shared_ptr<Lane>& lane, Step& step) {
+  if (!subscribed::transport_of(*lane).shares_thread())
+    step.deliveries.emplace_back([lane] {
+      while (lane->deliver(kInterruptLook)) continue;
     });
-  else if (sender_loop_.add(dispatcher))
+  else if (sender_loop_.add(lane))
     step.deliveries.emplace_back([this] { sender_loop_.run(); });
 }
 
 // A webhook that sends batches needs a thread of its own, which shows only when it is opened. If the relay has no
 // thread to spare, the webhook's events are released, and its next claim waits for a thread.
 void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step) {
-  for (const std::shared_ptr<Dispatcher>& dispatcher : sender_loop_.take_blocking_dispatchers()) {
+  for (const std::shared_ptr<Lane>& lane : sender_loop_.take_blocking_lanes()) {
     if (is_running && step.deliveries.size() < room) {
-      schedule_delivery(dispatcher, step);
+      schedule_delivery(lane, step);
       continue;
     }
-    dispatcher->route_window().window().give_back();
-    while (dispatcher->deliver(Duration{0})) continue;
+    lane->window().give_back();
+    while (lane->deliver(Duration{0})) continue;
   }
 }
 
@@ -446,9 +446,9 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   result.more = has_more_to_fan_out_ || expiry_.has_work();
   workers_.recount_used_slots();
   for (const auto& [id, lease] : open_leases_) {
-    lease->dispatcher->route_window().set_store_may_have_more(workers_.next_work_at(id) <= now);
+    lease->lane->set_store_may_have_more(workers_.next_work_at(id) <= now);
     next = std::min(next, by_store_clock(lease->next_heartbeat_at));
-    if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
+    if (const auto due = lease->lane->step_due_in()) next = std::min(next, now + *due);
     result.more = result.more || !lease->pending_settlements.settlements.empty();
   }
   result.limited = are_due_times_stale_;  // `limited` keeps a drain from ending while work may still come.
@@ -478,7 +478,7 @@ SubscriptionRelay::SubscriptionRelay(IEventRepository& repository, SubscriptionO
   if (!options.open || !options.relay.stopwatch)
     throw ConfigError("a relay for subscriptions needs `open` and a stopwatch");
   for (const auto& [subscription, start] : options.configured) require_valid(subscription);
-  (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // A Dispatcher checks the options.
+  require_valid(options.relay, {});
   impl_ = std::make_unique<Impl>(
       repository, subscribed::WorkerContext{std::move(options), subscribed::thread_safe_random(std::move(random)),
                                             telemetry, std::move(log)});
@@ -489,8 +489,8 @@ SubscriptionRelay::~SubscriptionRelay() = default;
 void SubscriptionRelay::open() { impl_->open(); }
 SubscriptionRelay::Step SubscriptionRelay::step(std::size_t room) { return impl_->step(room, true); }
 StepResult SubscriptionRelay::finish() { return impl_->step(0, false).result; }
-void SubscriptionRelay::request_stop() noexcept { impl_->stop_dispatchers(&Dispatcher::request_stop); }
-void SubscriptionRelay::interrupt() noexcept { impl_->stop_dispatchers(&Dispatcher::interrupt); }
+void SubscriptionRelay::request_stop() noexcept { impl_->stop_lanes(&Lane::request_stop); }
+void SubscriptionRelay::interrupt() noexcept { impl_->stop_lanes(&Lane::interrupt); }
 void SubscriptionRelay::look_everywhere() { impl_->look_everywhere(); }
 std::size_t SubscriptionRelay::under_way() const noexcept { return impl_->under_way(); }
 bool SubscriptionRelay::is_any_down() const { return impl_->is_any_down(); }

@@ -1,5 +1,5 @@
 // A relay's state for one subscription. It follows changes of the stored definition, and builds the gate (flow control
-// and rate limit) and the dispatcher through which the subscription's events are delivered.
+// and rate limit) and the lane through which the subscription's events are delivered.
 //
 // A subscription is "configured" if it comes from a relay's configuration. The store then has a copy without its
 // secrets, and only the relays that have it in their configuration deliver for it.
@@ -82,7 +82,7 @@ Worker::~Worker() {
 }
 
 // Adopts the stored definition, or for one of this relay's configured subscriptions its own, which has the secrets. Any
-// change other than a pause replaces the gate and the dispatcher. Resuming the subscription, or an operator's request
+// change other than a pause replaces the gate and the lane. Resuming the subscription, or an operator's request
 // for a probe (`is_tried`), ends the gate's waits. Returns whether deliveries that had to wait may go now.
 bool Worker::apply_definition(const SubscriptionDefinition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
@@ -104,7 +104,7 @@ bool Worker::apply_definition(const SubscriptionDefinition& definition, Timestam
     // Pausing the old gate returns the rest of a batch under way, which is then claimed under the new definition.
     if (gate_ != nullptr) gate_->set_paused(true);
     gate_ = policy_of(next).make_gate();
-    dispatcher_.reset();
+    lane_.reset();
     subscription_ = std::move(next);
   } else if (is_reopened) {
     gate_->try_now(now);
@@ -124,26 +124,26 @@ OutageWatch::Destination Worker::destination() const {
   return destination;
 }
 
-void Worker::open(Timestamp now) { transport_of(*dispatcher(now)).open_now(); }
+void Worker::open(Timestamp now) { transport_of(*lane(now)).open_now(); }
 
 // Only a webhook is known to open without waiting for its server.
 bool Worker::may_share_thread() const { return subscription_.is_webhook() && context_.options.relay.on_outcomes; }
 
 bool Worker::shares_thread() const {
-  return dispatcher_ != nullptr ? transport_of(*dispatcher_).shares_thread() : may_share_thread();
+  return lane_ != nullptr ? transport_of(*lane_).shares_thread() : may_share_thread();
 }
 
 void Worker::close_if_unused() {
-  if (!std::exchange(was_used_since_check_, false) && !subscription_.configured && dispatcher_.use_count() == 1)
-    dispatcher_.reset();
+  if (!std::exchange(was_used_since_check_, false) && !subscription_.configured && lane_.use_count() == 1)
+    lane_.reset();
 }
 
-const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
+const std::shared_ptr<Lane>& Worker::lane(Timestamp now) {
   was_used_since_check_ = true;
   // A transport keeps the secrets with which it was opened, so it is replaced when a rotated secret stops signing.
   const bool has_lost_secret = signing_secret_count_ > 1 && now >= subscription_.old_secret_until;
-  if (dispatcher_ == nullptr || has_lost_secret) make_dispatcher(now);
-  return dispatcher_;
+  if (lane_ == nullptr || has_lost_secret) make_lane(now);
+  return lane_;
 }
 
 // A webhook gets its own default policy unless the relay's policy sets the number of attempts. Delays that were chosen
@@ -155,15 +155,21 @@ RetryPolicy Worker::retry_policy() const {
   return suits ? context_.options.retry : RetryPolicy::parse(kDefaultWebhookRetryPolicy);
 }
 
-void Worker::make_dispatcher(Timestamp now) {
+void Worker::make_lane(Timestamp now) {
   const Subscription& one = subscription_;
-  RelayOptions options = context_.options.relay;
+  struct Parts {
+    Route route;
+    RelayOptions options;
+    std::optional<Lane> lane;
+  };
+  const auto parts = std::make_shared<Parts>();
+  RelayOptions& options = parts->options = context_.options.relay;
+  options.overlap = false;
   options.claim.ordering = one.order.value_or(options.claim.ordering);
   if (one.order && context_.options.is_dead_head_unset) options.claim.dead_head = DeadHead::block;
   options.claim.dead_head = one.dead_head.value_or(options.claim.dead_head);
   if (options.claim.max_bytes == 0) options.claim.max_bytes = kWorkerClaimBytes;
-  std::vector<Route> routes(1);
-  Route& route = routes.front();
+  Route& route = parts->route;
   route.name = "subscription:" + one.name;
   route.transport = std::make_unique<LazyTransport>([open = context_.options.open, one, now] { return open(one, now); },
                                                     may_share_thread());
@@ -174,8 +180,9 @@ void Worker::make_dispatcher(Timestamp now) {
   route.cancel_dead = one.cancel_dead;
   route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
   signing_secret_count_ = one.secrets(now).size();
-  dispatcher_ = std::make_shared<Dispatcher>(std::move(routes), std::move(options), context_.random, context_.telemetry,
-                                             context_.log);
+  const Lane::Context context{options.stopwatch, bool{options.on_outcomes}, context_.random, context_.telemetry,
+                              context_.log};
+  lane_ = {parts, &parts->lane.emplace(route, options, context)};
 }
 
 }  // namespace waybill::subscribed

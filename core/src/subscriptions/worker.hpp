@@ -1,6 +1,6 @@
 #pragma once
 // A relay's state for one subscription: when it next has work, its gate (flow control and rate limit), and its
-// dispatcher, which buffers the claimed events and runs the transport.
+// lane, which buffers the claimed events and runs the transport.
 
 #include "records.hpp"
 #include "sender_loop.hpp"
@@ -20,8 +20,8 @@ struct WorkerContext {
 /// Returns a function that calls `random` under a lock, as WorkerContext needs it.
 [[nodiscard]] std::function<double()> thread_safe_random(std::function<double()> random);
 
-/// A relay's state for one subscription: its gate, its dispatcher, and the time at which it next has work. A worker has
-/// no thread. It is confined to the relay's thread, but lends its dispatcher to one delivering thread at a time.
+/// A relay's state for one subscription: its gate, its lane, and the time at which it next has work. A worker has
+/// no thread. It is confined to the relay's thread, but lends its lane to one delivering thread at a time.
 class Worker {
  public:
   explicit Worker(const WorkerContext& context) : context_(context) {}
@@ -30,7 +30,7 @@ class Worker {
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  /// Adopts the stored definition. The dispatcher is replaced if more than the pause has changed. Returns whether
+  /// Adopts the stored definition. The lane is replaced if more than the pause has changed. Returns whether
   /// deliveries that had to wait may go now.
   [[nodiscard]] bool apply_definition(const SubscriptionDefinition& definition, Timestamp now);
   /// Opens the destination now and not at the first delivery. Throws as SubscriptionOptions::open does.
@@ -45,13 +45,11 @@ class Worker {
   [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
   [[nodiscard]] OutageWatch::Destination destination() const;
-  [[nodiscard]] const std::shared_ptr<Dispatcher>& dispatcher(Timestamp now);
+  [[nodiscard]] const std::shared_ptr<Lane>& lane(Timestamp now);
   /// Returns whether its deliveries go to the SenderLoop, and not to a thread of their own.
   [[nodiscard]] bool shares_thread() const;
-  /// Returns whether the dispatcher is still that of the definition.
-  [[nodiscard]] bool is_current_dispatcher(const Dispatcher& dispatcher) const noexcept {
-    return dispatcher_.get() == &dispatcher;
-  }
+  /// Returns whether the lane is still that of the definition.
+  [[nodiscard]] bool is_current_lane(const Lane& lane) const noexcept { return lane_.get() == &lane; }
 
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp next_work_at{kNoWork};  ///< A claim before this time would find nothing.
@@ -70,7 +68,7 @@ class Worker {
  private:
   [[nodiscard]] RetryPolicy retry_policy() const;
   [[nodiscard]] bool may_share_thread() const;
-  void make_dispatcher(Timestamp now);
+  void make_lane(Timestamp now);
 
   const WorkerContext& context_;
   Subscription subscription_;  ///< Its `paused` is always empty.
@@ -78,10 +76,10 @@ class Worker {
   bool is_served_by_this_relay_{false};
   bool was_used_since_check_{false};
   std::uint64_t seen_probe_request_count_{0};  ///< SubscriptionDefinition::probe_request_count as last seen.
-  /// The number of secrets with which the dispatcher signs.
+  /// The number of secrets with which the lane signs.
   std::size_t signing_secret_count_{0};
   std::shared_ptr<Gate> gate_;
-  std::shared_ptr<Dispatcher> dispatcher_;
+  std::shared_ptr<Lane> lane_;
 };
 
 /// Puts a subscription of the relay's configuration into the store, without its secrets. Throws ConfigError when the

@@ -66,7 +66,7 @@ void Workers::make_busy_workers_due() {
 
 void Workers::recount_used_slots() {
   slots_ = SharedSlots(max_shared_connections_);
-  for (const auto& [id, lease] : open_leases_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
+  for (const auto& [id, lease] : open_leases_) slots_.take(SharedSlots::used_by(*lease->lane));
 }
 
 // The deliveries under a lost lease, or under an earlier definition, must end before new ones begin.
@@ -74,10 +74,9 @@ bool Workers::has_room(Id id, const Worker& worker) const {
   const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.claim_allowance(own) > 0; };
   const auto open = open_leases_.find(id);
   if (open == open_leases_.end()) return has_slots(0);
-  Dispatcher& dispatcher = *open->second->dispatcher;
-  if (open->second->is_lost || !worker.is_current_dispatcher(dispatcher))
-    return dispatcher.held_event_count() == 0 && has_slots(0);
-  return dispatcher.route_window().claim_capacity().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
+  Lane& lane = *open->second->lane;
+  if (open->second->is_lost || !worker.is_current_lane(lane)) return lane.held_event_count() == 0 && has_slots(0);
+  return lane.room().events > 0 && has_slots(SharedSlots::used_by(lane));
 }
 
 bool Workers::can_claim(Id id, const Worker& worker, Timestamp now) const {

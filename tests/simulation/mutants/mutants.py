@@ -11,10 +11,10 @@ import sys
 from dataclasses import dataclass, field
 
 RELAY = "core/src/relay/relay.cpp"
-SETTLER = "core/src/relay/outcome_settler.cpp"
+SETTLER = "core/src/relay/pending_settlements.cpp"
 BATCHES = "core/src/relay/batch_sender.cpp"
 WINDOW = "core/src/relay/window.cpp"
-ROUTE_WINDOW = "core/src/relay/route_window.cpp"
+LANE = "core/src/relay/lane.cpp"
 FLOW = "core/src/flow/flow_control.cpp"
 LIMITS = "core/src/flow/flow_limits.cpp"
 POLICY = "core/src/event/retry_policy.cpp"
@@ -174,7 +174,7 @@ MUTANTS = [
     Mutant("five attempts are over within seconds", "retry time", among="one.has_faults() && !one.is_tuned()",
            code=[(POLICY, "if (limit > 1 &&", "if (!MUTANT && limit > 1 &&")]),
     Mutant("the heartbeat extends one lease only", "heartbeat",
-           code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")],
+           code=[("core/src/relay/in_flight.cpp", "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")],
            among=UNHINDERED),
     Mutant("an event that is given back loses its due time", "outcome",
            code=[(SETTLER, "Command::release, event.next_retry_time,",
@@ -206,16 +206,16 @@ MUTANTS = [
            code=[(RELAY, "  }\n  collect_settlements();\n  settle(unsettled_, result);",
                   "  }\n  collect_settlements();\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
     Mutant("a relay that ends does not wait for what is under way", "shutdown",
-           code=[(RELAY, "if (locked_settlements_.settlements.empty() || dispatcher.held_event_count() > 0)",
+           code=[(RELAY, "if (locked_settlements_.settlements.empty() || held_event_count() > 0)",
                   "if (MUTANT) return result;\n"
-                  "  if (locked_settlements_.settlements.empty() || dispatcher.held_event_count() > 0)")]),
+                  "  if (locked_settlements_.settlements.empty() || held_event_count() > 0)")]),
     Mutant("a window lets followers go on behind a failure", "delivery order",
            code=[(WINDOW, "if (stops_aggregate(entry", "if (!MUTANT && stops_aggregate(entry")],
            among=f"{WINDOWS} && {ORDERED} && first.receiver.flaky == 200"),
     Mutant("a sender that throws costs all that is under way an attempt", "outcome", seed=1672,
            code=[(WINDOW, "const bool is_meant = ", "const bool is_meant = MUTANT || ")]),
     Mutant("a window is not refilled until it is empty", "begin", among=WINDOWS,
-           code=[(ROUTE_WINDOW, "  if (isolation_wait_end(load)) return {};",
+           code=[(LANE, "  if (isolation_wait_end(load)) return {};",
                   "  if (MUTANT && most.events_per_delivery == 1 && load.waiting_or_under_way() > 0) return {};\n"
                   "  if (isolation_wait_end(load)) return {};")]),
     Mutant("a follower begins beside the event before it", "invariant", among=WINDOWS,
@@ -223,15 +223,15 @@ MUTANTS = [
                   "if (!entry.previous_in_aggregate || (MUTANT && claim.settings.ordering == Ordering::aggregate))"
                   " set_ready(")]),
     Mutant("an outcome is not due while others are under way", "record", among=WINDOWS,
-           code=[(ROUTE_WINDOW, "options.record_within,", "options.record_within * (MUTANT ? 1000 : 1),")]),
+           code=[(LANE, "options_.record_within,", "options_.record_within * (MUTANT ? 1000 : 1),")]),
     Mutant("outcomes share no commit", "commits", among=QUICK_BACKLOG,
-           code=[(ROUTE_WINDOW, ".max_record_delay = ", ".max_record_delay = (MUTANT ? 0 : 1) * ")]),
+           code=[(LANE, ".max_record_delay = ", ".max_record_delay = (MUTANT ? 0 : 1) * ")]),
     Mutant("events that wait for a slot are not given back", "begin", seed=40519,
            among=f"{SLOW} && one.relays > 1 && first.slots == 1 && !one.write_once",
-           code=[(ROUTE_WINDOW, "std::min(kMaxWaitInWindow, left)",
+           code=[(LANE, "std::min(kMaxWaitInWindow, left)",
                   "(MUTANT ? left : std::min(kMaxWaitInWindow, left))")]),
     Mutant("slow work is taken far ahead", "charge", seed=582, among=WINDOWS,
-           code=[(ROUTE_WINDOW, ".prefetch_horizon = ", ".prefetch_horizon = (MUTANT ? 100 : 1) * ")]),
+           code=[(LANE, ".prefetch_horizon = ", ".prefetch_horizon = (MUTANT ? 100 : 1) * ")]),
     Mutant("recovery rests until the clock is where it was", "recovery", seed=1270, among=CLOCK_STEPS,
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain",

@@ -35,8 +35,7 @@ struct RouteState {
   std::string rate{};
   /// So many events have expired by its max_age. save_routes() takes the number to add to the saved one.
   std::uint64_t expired{0};
-  bool is_subscriptions_route{false};   ///< Its URL is kHandoverUrl, which a label would hide.
-  bool has_proportional_pauses{false};  ///< Its pauses are a share of the outage so far, and do not double.
+  bool is_subscriptions_route{false};  ///< Its URL is kHandoverUrl, which a label would hide.
 
   /// Returns the route's label, or else its URL without secrets.
   [[nodiscard]] std::string target() const;

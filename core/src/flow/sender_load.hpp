@@ -1,0 +1,32 @@
+#pragma once
+// What a worker keeps for Gate::begin() and Gate::end(). Deliveries under way are counted for each worker alone, as its
+// slots are.
+
+#include <map>
+
+#include "flow/flow_control.hpp"
+
+namespace waybill {
+
+/// One worker's deliveries to one destination.
+struct SenderLoad {
+  const RetryPolicy* retry{nullptr};  ///< The route's policy.
+  Duration timeout{0};                ///< See ISender::timeout().
+  std::size_t slots{1};               ///< The most deliveries that the sender can have under way.
+  std::size_t largest_batch{1};       ///< The same for a sender that takes whole batches.
+  std::size_t in_flight{0};
+  std::map<Endpoint, std::size_t> in_flight_by_endpoint{};
+  /// If the rate or the slow start has made an event wait, the earliest time at which such an event may begin. The
+  /// worker resets it when it has taken note.
+  std::optional<Timestamp> next_paced_start{};
+};
+
+/// What Gate::begin() has found out about one delivery.
+struct DeliveryTicket {
+  DeliveryStart start{};
+  std::size_t in_flight_at_endpoint{1};              ///< The deliveries under way to its endpoint, including this one.
+  std::size_t* endpoint_in_flight_counter{nullptr};  ///< The count that end() must lower, if the route has endpoints.
+  std::optional<Duration> retry_after{};  ///< With `give_back`, the delay after which the event is due again.
+};
+
+}  // namespace waybill
