@@ -14,10 +14,9 @@ waybill_sources_in(waybill_core src/store ages appender change_log claim_selecto
 waybill_sources_in(waybill_core src/flow delivery_policy destination_flow flow_control flow_limits gate gate_runs
   outage_note outage_watch rate_limit type_filter)
 waybill_sources_in(waybill_core src/relay age_limit batch_sender deliver_batch in_flight lane lane_settlements relay
-  pending_settlements window window_invariants)
-waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
-  runner_registration
-  stop_on_signals subscription_runner connection_pool shared_connections)
+  pending_settlements route_setup window window_invariants)
+waybill_sources_in(waybill_core src/runner connection_pool drain_coordinator heartbeat idle_workers relay_presence
+  relay_runner runner shared_connections stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups
   health holdups janitor late_cancel_detector losses manual_change route_commands search verdict late_retention
   subscription_deliveries handover)
@@ -46,8 +45,8 @@ endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   activity counts cures explain_event health holdups inspection
   verdict losses manual_change delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
-  runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
-  /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry json_note late_cancel_detector route_commands /error /lease change_log
+  relay_runner route_setup shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
+  /cause failure_groups /search drain_coordinator heartbeat relay_presence /expiry json_note late_cancel_detector route_commands /error /lease change_log
   connection_pool late_retention subscription_deliveries handover age_limit)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)

@@ -140,12 +140,9 @@ class WithRoutes : public WithoutClaims {
   WithRoutes() {
     for (const char* owner : {"a", "b"}) {
       gates[owner] = {std::make_shared<Gate>(), std::make_shared<Gate>()};
-      const auto is_rivalled = [this](IEventRepository&) { return has_rival; };
-      relays.try_emplace(owner, WriteOnceOptions{.owner = owner,
-                                                 .most_unwritten = 100,
-                                                 .gates = gates[owner],
-                                                 .stopwatch = [this] { return stopwatch; },
-                                                 .has_rival = is_rivalled});
+      const WriteOnceOptions given{
+          .owner = owner, .most_unwritten = 100, .gates = gates[owner], .stopwatch = [this] { return stopwatch; }};
+      relays.try_emplace(owner, given).first->second.yield_to([this](IEventRepository&) { return has_rival; });
     }
     start_busy();
   }

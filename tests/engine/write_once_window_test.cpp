@@ -9,9 +9,8 @@ namespace {
 class WriteOnceWindow : public WithoutClaims {
  protected:
   WriteOnceWindow() {
-    relays.try_emplace("a", WriteOnceOptions{.owner = "a", .gates = gates, .has_rival = [this](IEventRepository&) {
-                                               return has_rival;
-                                             }});
+    const WriteOnceOptions given{.owner = "a", .gates = gates};
+    relays.try_emplace("a", given).first->second.yield_to([this](IEventRepository&) { return has_rival; });
     start_busy();
   }
   bool holds_partitions() { return store->note("partitions ").value_or("").find(" a") != std::string::npos; }

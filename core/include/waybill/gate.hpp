@@ -84,9 +84,11 @@ class Gate {
   /// Another gate to the same destination, for another store: it has this one's state and rate, and is paused apart.
   [[nodiscard]] std::shared_ptr<Gate> with_own_pause() const;
 
-  /// By an operator: nothing is admitted until it is taken back. Passes that were given stay good.
-  void set_paused(bool paused);
-  [[nodiscard]] bool is_paused() const;
+  /// Nothing is admitted until it is taken back. Passes that were given stay good.
+  void set_paused(bool paused) noexcept { paused_ = paused; }
+  /// The same for `waybill pause`, so that neither pause lifts the other. Returns whether that has changed.
+  bool set_paused_by_operator(bool paused) noexcept { return paused_by_operator_.exchange(paused) != paused; }
+  [[nodiscard]] bool is_paused() const noexcept { return paused_ || paused_by_operator_; }
   /// A window says whether its deliveries take so long that it takes hardly any event ahead. Such work is shared among
   /// relays by claims, and not by partitions. Like a pause, it holds for this gate alone.
   void set_slow(bool is_slow) noexcept { slow_ = is_slow; }
@@ -184,6 +186,7 @@ class Gate {
   bool was_last_batch_refused_{false};
   std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries_;
   std::atomic<bool> paused_{false};
+  std::atomic<bool> paused_by_operator_{false};
   std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};
 };

@@ -50,8 +50,7 @@ void forget_destination(IEventRepository& store, const std::string& key);
 /// Keeps the failure streaks and automatic pauses of one relay's destinations in step with those of all other relays,
 /// by way of the store. It has no thread and no clock. Thread-safe.
 ///
-/// A SubscriptionRelay has one of its own. For routes, call look() from the runner's control hook,
-/// RunnerOptions::steer, and return its result.
+/// Every relay and runner has one of its own.
 class OutageWatch {
  public:
   struct Destination {

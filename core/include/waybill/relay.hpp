@@ -18,12 +18,14 @@
 
 namespace waybill {
 
+class OutageWatch;  // outage.hpp
+
 /// Where matching events go.
 struct Route {
   RoutePattern pattern;
-  std::string name;                       ///< for logs and metrics: pattern and redacted URL
-  std::unique_ptr<ITransport> transport;  ///< empty: another relay's route; its events are left alone
-  RetryPolicy retry{};
+  std::string name;                                      ///< for logs and metrics: pattern and redacted URL
+  std::unique_ptr<ITransport> transport;                 ///< empty: another relay's route; its events are left alone
+  RetryPolicy retry{};                                   ///< by default as the store's rules say
   std::shared_ptr<Gate> gate{std::make_shared<Gate>()};  ///< flow control and rate; one for all workers of the route
   std::optional<Duration> budget{};  ///< for a delivery or batch; by default and at most the `delivery_budget`
   bool cancel_dead{false};           ///< dead events are cancelled, whatever their type, but for critical ones
@@ -34,10 +36,12 @@ struct Route {
   /// An event that is older when it is claimed is cancelled instead of delivered, unless its type is `critical`. See
   /// docs/concepts/retries.md for how its age is counted. By default no event expires.
   std::optional<Duration> max_age{};
+  std::optional<Duration> pause_after{};  ///< A destination that is down for so long is paused. By default it never is.
 };
 
 struct RelayOptions {
-  /// `routes` and `probe` are filled in by the relay; a `max_bytes` of 0 means 4 MiB here.
+  /// `routes` and `probe` are filled in by the relay; a `max_bytes` of 0 means 4 MiB here. The store's rules apply to
+  /// `ordering`, `dead_head` and `limit`, as they do to the flags of `waybill relay`.
   ClaimRequest claim{.owner = {}, .ordering = Ordering::aggregate, .routes = {}};
   Duration recovery_interval{std::chrono::seconds{1}};  ///< how often expired leases are looked for
   std::size_t recovery_limit{100};                      ///< expired leases handled at a time
@@ -67,6 +71,10 @@ struct RelayOptions {
   std::function<bool()> may_deliver{};
   /// An event is dead at once if Outcome::is_unreadable, because no other version of the program runs beside this one.
   bool rejects_unreadable{false};
+  /// The caller has applied the store's rules to these options and to the routes, so the relay does not read them.
+  bool has_rules_applied{false};
+  /// The watch that several workers share, whose look() their caller makes. Without it, each step looks with its own.
+  std::shared_ptr<OutageWatch> outages{};
 };
 
 /// Tokens between claim and settle, for the heartbeat. Thread-safe.
@@ -108,7 +116,8 @@ struct StepResult {
 /// Thread-confined, but for deliver(). The repository must outlive it.
 class Relay {
  public:
-  /// `random` gives numbers in [0, 1) for jitter. Throws ConfigError for options that contradict each other.
+  /// `random` gives numbers in [0, 1) for jitter. It reads the store's rules. Throws StorageError, and ConfigError for
+  /// options that contradict each other.
   Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptions options, std::function<double()> random,
         ITelemetry& telemetry, LogSink log = {});
   ~Relay();
@@ -130,6 +139,8 @@ class Relay {
 
   [[nodiscard]] InFlight& in_flight() noexcept;
   [[nodiscard]] const std::vector<Route>& routes() const noexcept;
+  /// Returns the options with the rules applied.
+  [[nodiscard]] const RelayOptions& options() const noexcept;
   /// True when nothing claimed or delivered waits to be settled.
   [[nodiscard]] bool settled() const noexcept;
   /// No further event is begun, not even of the running step's batch; the rest is released. Thread-safe.

@@ -27,7 +27,7 @@ struct RunnerOptions {
   /// The store's wait_for_work() misses no commit, as on waybill's own tables in SQLite. Idle workers then sleep until
   /// there is news or an event is due, and at each `poll` just one of them looks for expired leases.
   bool trust_wakeups{false};
-  /// May pause and resume gates. Workers call it with their store before each step, after a claim that brought
+  /// May change gates. Workers call it with their store before each step, after a claim that brought
   /// events, and while they rest once in 5 seconds at least. True: a gate has changed, all workers look. Must be
   /// thread-safe; may throw StorageError.
   std::function<bool(IEventRepository&)> steer{};
@@ -46,9 +46,6 @@ struct RunnerOptions {
   std::string partition_owner{};  ///< The runner's name in the lease on partitions; by default a unique one.
   /// A drain is not over while this returns true. It may be empty, and must be thread-safe.
   std::function<bool()> expects_events{};
-  /// The runner shows itself in the store's list of relays, so that it and write-once relays repeat none of each
-  /// other's events, and it follows the store's rules of order. RelayService does both for its runner.
-  bool lists_itself{true};
   /// Above 0, the runner asks a store on a server ever more rarely while nothing comes, down to one look in this time.
   /// `poll` and the recovery interval then hold only until it slows down. A drain never does.
   Duration idle_poll{0};
@@ -63,6 +60,8 @@ struct RunSummary {
   bool stuck{false};         ///< a delivery did not end within the shutdown deadline, and was interrupted
 };
 
+/// It follows the store's rules and the operators' pauses, and shows itself to write-once relays.
+///
 /// Owns its workers. run() blocks; stop() may come from any thread. After a run that is `stuck` the destructor waits
 /// for the delivery and records it; a process that wants to end at once sets `on_stuck`, and calls std::quick_exit.
 class RelayRunner {

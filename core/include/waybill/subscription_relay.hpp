@@ -45,7 +45,8 @@ class SubscriptionRelay {
     std::optional<Timestamp> work_due{};
   };
 
-  /// The repository must outlive the relay, and the relay all its deliveries. Throws ConfigError for invalid options.
+  /// The repository must outlive the relay, and the relay all its deliveries. It reads the store's rules.
+  /// Throws StorageError, and ConfigError for invalid options.
   SubscriptionRelay(IEventRepository& repository, SubscriptionOptions options, std::function<double()> random,
                     ITelemetry& telemetry, LogSink log = {});
   ~SubscriptionRelay();

@@ -36,10 +36,6 @@ struct WriteOnceOptions {
   std::vector<std::shared_ptr<Gate>> gates{};
   /// Returns the time since any moment. Without it, a step of the clock forward ends the other relays' leases.
   std::function<Duration()> stopwatch{};
-  /// Returns whether a conflicting relay runs: one that takes the same events and is not of the group. While one does,
-  /// events are claimed as usual. It is asked after each renewal of the lease, and may throw StorageError. Without it,
-  /// a RelayRunner goes by the store's list of relays.
-  std::function<bool(IEventRepository&)> has_rival{};
 };
 
 /// What the connections of one relay share: its partitions, the events in flight, and the rows still to be written.
@@ -54,6 +50,10 @@ class WriteOnce {
   [[nodiscard]] std::unique_ptr<IEventRepository> wrap(std::unique_ptr<IEventRepository> store) const;
   /// Lets other relays take the partitions at once. Call it after the last settlement. Throws StorageError.
   void resign(IEventRepository& store) const;
+  /// `has_rival` returns whether a conflicting relay runs: one that takes the same events and is not of the group.
+  /// While one does, events are claimed as usual. It is asked after each renewal of the lease, may throw StorageError,
+  /// and may be empty. Runners and services give one that goes by the store's list of relays.
+  void yield_to(std::function<bool(IEventRepository&)> has_rival) const;
 
   class Shared;
   [[nodiscard]] Shared& shared() const noexcept { return *shared_; }

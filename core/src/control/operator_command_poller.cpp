@@ -93,8 +93,7 @@ bool OperatorCommandPoller::apply(std::size_t at, const nlohmann::json& commands
     last_try_command_at_ = now;
   }
   const std::optional<Pause> pause = pause_of_route(commands, routes_[at]);
-  if (pause.has_value() == gate.is_paused()) return is_tried;
-  gate.set_paused(pause.has_value());
+  if (!gate.set_paused_by_operator(pause.has_value())) return is_tried;
   log_(pause ? LogLevel::warning : LogLevel::info,
        routes_[at].name + " is " + (pause ? pause_text(*pause) : "resumed"));
   return true;

@@ -48,7 +48,7 @@ class RelayRegistration {
   /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
   [[nodiscard]] std::vector<ListedRelay> conflicting_relays(IEventRepository& store) const;
   /// Returns whether a conflicting relay runs, so that this one must claim as usual, and logs each new one. It
-  /// implements WriteOnceOptions::has_rival. One thread may call it concurrently with the other methods.
+  /// implements the function of WriteOnce::yield_to(). One thread may call it concurrently with the other methods.
   [[nodiscard]] bool yields_to_conflicting_relay(IEventRepository& store, const LogSink& log);
   /// Removes the entry, and releases the locks of the routes.
   void unregister(IEventRepository& store) const;

@@ -333,10 +333,6 @@ std::optional<Duration> Gate::pause_at_endpoint(const Event& event, Timestamp no
 
 // Commands and views
 
-void Gate::set_paused(bool paused) { paused_ = paused; }
-
-bool Gate::is_paused() const { return paused_; }
-
 void Gate::take_only(std::set<std::string> event_types, std::function<void(const PausedEndpoint&)> on_other) {
   const std::lock_guard lock(shared_->mutex);
   shared_->type_filter = std::make_shared<TypeFilter>(std::move(event_types), std::move(on_other));

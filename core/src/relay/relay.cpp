@@ -26,6 +26,7 @@
 #include "base/invariant.hpp"
 #include "relay/age_limit.hpp"
 #include "relay/lane.hpp"
+#include "relay/route_setup.hpp"
 #include "relay/running.hpp"
 #include "relay/undelivered_log.hpp"
 #include "waybill/detail/pacer.hpp"
@@ -53,6 +54,8 @@ class Relay::Impl {
   [[nodiscard]] bool is_settled() {
     return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() && held_event_count() == 0;
   }
+
+  [[nodiscard]] const RelayOptions& options() const noexcept { return options_; }
 
   std::vector<Route> routes;
   std::deque<Lane> lanes;  ///< There is one for each route that has a transport.
@@ -122,6 +125,7 @@ class Relay::Impl {
   UndeliveredLog undelivered_log_;
   AgeLimit age_limit_{traits_};
   std::size_t claim_count_{0};
+  std::optional<OutageWatch> own_outages_;  ///< See RelayOptions::outages.
 };
 
 Relay::Impl::Impl(IEventRepository& repository, std::vector<Route> given_routes, RelayOptions options,
@@ -134,10 +138,18 @@ Relay::Impl::Impl(IEventRepository& repository, std::vector<Route> given_routes,
       log_(std::move(log)) {
   if (routes.empty()) throw ConfigError("a relay needs at least one destination");
   require_valid(options_, routes);
-  const auto has_transport = [](const Route& route) { return route.transport != nullptr; };
-  const auto own = std::find_if(routes.begin(), routes.end(), has_transport);
-  delivers_beside_steps = options_.on_work && std::count_if(routes.begin(), routes.end(), has_transport) == 1 &&
-                          (options_.overlap || own->transport->window_sender() != nullptr);
+  std::vector<RetryPolicy*> policies;
+  std::vector<OutageWatch::Destination> watched;
+  for (Route& route : routes) {
+    if (!route.transport) continue;
+    policies.push_back(&route.retry);
+    watched.push_back(watched_destination(route, options_));
+  }
+  follow_rules(repository_, options_, policies, log_);
+  if (!options_.outages) own_outages_.emplace(std::move(watched), log_);
+  const auto own = std::ranges::find_if(routes, [](const Route& route) { return route.transport != nullptr; });
+  delivers_beside_steps =
+      options_.on_work && policies.size() == 1 && (options_.overlap || own->transport->window_sender() != nullptr);
   // Another thread can't ask the store for the time.
   Lane::Context context{options_.stopwatch, delivers_beside_steps, random_, telemetry_, log_};
   if (!delivers_beside_steps) {
@@ -164,6 +176,7 @@ std::optional<Duration> Relay::step_due_in() {
 }
 InFlight& Relay::in_flight() noexcept { return impl_->in_flight; }
 const std::vector<Route>& Relay::routes() const noexcept { return impl_->routes; }
+const RelayOptions& Relay::options() const noexcept { return impl_->options(); }
 bool Relay::settled() const noexcept { return impl_->is_settled(); }
 void Relay::request_stop() noexcept {
   for (Lane& lane : impl_->lanes) lane.request_stop();
@@ -182,6 +195,8 @@ StepResult Relay::Impl::step() {
       for (Settlement& outcome : outcomes->settlements)
         if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_store_time_ - now;
   last_store_time_ = now;
+  if (own_outages_)
+    (void)own_outages_->look(repository_, options_.stopwatch ? options_.stopwatch() : now.time_since_epoch());
   for (Lane& lane : lanes) {
     has_slow_events_ = lane.check_slow_deliveries() || has_slow_events_;
     // Outcomes may be collected early in order to share the commit of the claim, but a write-once claim has no commit.
@@ -386,6 +401,7 @@ StepResult Relay::Impl::finish() {
   settle(unsettled_, result);
   retry_locked_settlements(result);
   undelivered_log_.flush(log_);
+  if (own_outages_) own_outages_->last_look(repository_);
   if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
   if (locked_settlements_.settlements.empty() || held_event_count() > 0) return finalize_step_result(std::move(result));
   for (Settlement& settlement : locked_settlements_.settlements) settlement.skip_locked = false;
@@ -463,6 +479,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   in_flight.add(claimed);
   // If the set has grown by less than the claim, one of the new ids was in flight already.
   if (in_flight.size() < held + claimed.size()) mark_superseded(claimed);
+  if (!claimed.empty()) (own_outages_ ? *own_outages_ : *options_.outages).expect_news();
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
   for (const Event& event : exchanged.claimed.dead) {
     const Route* const route = route_of(event.publish_channel, event.topic);

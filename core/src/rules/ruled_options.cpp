@@ -18,15 +18,6 @@ std::string asked_value(std::string_view name, const std::string& own, std::stri
   return own != usual || std::find(named.begin(), named.end(), name) != named.end() ? own : "";
 }
 
-/// Returns whether the process has set any polling interval itself. That setting is then meant for an idle relay too,
-/// so the rule `idle-poll` is ignored.
-bool has_explicit_poll_interval(const ServiceOptions& options) {
-  const ServiceOptions usual;
-  const auto is_pace = [](const std::string& name) { return name == "poll" || name == "recovery"; };
-  return options.idle_poll != usual.idle_poll || options.poll != usual.poll || options.recovery != usual.recovery ||
-         std::any_of(options.named.begin(), options.named.end(), is_pace);
-}
-
 }  // namespace
 
 void apply_order_rules(const StoreRules& rules, std::optional<Ordering>& ordering, std::optional<DeadHead>& dead_head,
@@ -53,29 +44,27 @@ Retention retention_by(const StoreRules& rules, Retention own, std::span<const s
   return own;
 }
 
-ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTraits& store, ServiceOptions options,
-                                          const LogSink& log) {
-  options.stores.clear();
-  apply_order_rules(rules, options.ordering, options.dead_head, store, log);
-  options.maintenance.retention = retention_by(rules, options.maintenance.retention, options.named, log);
-  const auto resolve = [&](std::string_view name, const std::string& own, std::string_view usual) {
-    const std::string value = rules.resolve(name, asked_value(name, own, usual, options.named), log);
-    return value.empty() ? rules.value_or_default(name, store) : value;
-  };
-  const ServiceOptions usual;
-  const std::string own_retry = options.retry.to_string();
-  if (const std::string retry = resolve("retry", own_retry, usual.retry.to_string()); retry != own_retry)
-    options.retry = RetryPolicy::parse(retry);
-  options.write_once = resolve("write-once", options.write_once ? "yes" : "no", "no") == "yes";
-  if (!has_explicit_poll_interval(options))
-    options.idle_poll = parse_duration(rules.value_or_default("idle-poll", store)).value_or(Duration{0});
-  const std::string own_batch = std::to_string(options.batch);
-  if (const std::string batch = resolve("batch", own_batch, std::to_string(usual.batch)); batch != own_batch) {
-    const detail::BatchRange range = detail::parse_batch_range(batch);
-    options.smallest_batch = range.smallest;
-    options.batch = range.largest;
-  }
-  return options;
+std::string value_by(const StoreRules& rules, const StoreTraits& store, std::string_view name, const std::string& own,
+                     std::string_view usual, std::span<const std::string> named, const LogSink& log) {
+  const std::string value = rules.resolve(name, asked_value(name, own, usual, named), log);
+  return value.empty() ? rules.value_or_default(name, store) : value;
+}
+
+void apply_retry_rule(const StoreRules& rules, const StoreTraits& store, RetryPolicy& retry,
+                      std::span<const std::string> named, const LogSink& log) {
+  const std::string own = retry.to_string();
+  const std::string value = value_by(rules, store, "retry", own, RetryPolicy{}.to_string(), named, log);
+  if (value != own) retry = RetryPolicy::parse(value);
+}
+
+void apply_batch_rule(const StoreRules& rules, const StoreTraits& store, std::size_t& smallest, std::size_t& largest,
+                      std::span<const std::string> named, const LogSink& log) {
+  const std::string own = std::to_string(largest);
+  const std::string value = value_by(rules, store, "batch", own, std::to_string(ClaimRequest{}.limit), named, log);
+  if (value == own) return;
+  const detail::BatchRange range = detail::parse_batch_range(value);
+  smallest = range.smallest;
+  largest = range.largest;
 }
 
 }  // namespace waybill

@@ -4,7 +4,7 @@
 #include <span>
 #include <string>
 
-#include "waybill/relay_service.hpp"
+#include "waybill/retry_policy.hpp"
 #include "waybill/rules.hpp"
 
 namespace waybill {
@@ -17,8 +17,14 @@ namespace waybill {
 /// has asked for it or for order. Events then pass a dead one, since an older store may have many that nobody minds.
 void apply_order_rules(const StoreRules& rules, std::optional<Ordering>& ordering, std::optional<DeadHead>& dead_head,
                        const StoreTraits& store, const LogSink& log);
-/// Returns the options with the rules applied, and with an empty list of stores.
-[[nodiscard]] ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTraits& store,
-                                                        ServiceOptions options, const LogSink& log);
+/// Returns the value that applies to a process whose option has the value `own`, and by default `usual`.
+[[nodiscard]] std::string value_by(const StoreRules& rules, const StoreTraits& store, std::string_view name,
+                                   const std::string& own, std::string_view usual, std::span<const std::string> named,
+                                   const LogSink& log);
+void apply_retry_rule(const StoreRules& rules, const StoreTraits& store, RetryPolicy& retry,
+                      std::span<const std::string> named, const LogSink& log);
+/// The process's own batch is `largest`.
+void apply_batch_rule(const StoreRules& rules, const StoreTraits& store, std::size_t& smallest, std::size_t& largest,
+                      std::span<const std::string> named, const LogSink& log);
 
 }  // namespace waybill

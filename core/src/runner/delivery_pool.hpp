@@ -1,12 +1,14 @@
 #pragma once
-// The threads on which a relay delivers to subscriptions.
+// The threads on which a worker delivers, while its own thread claims events and records outcomes.
 
+#include <algorithm>
 #include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
 #include <system_error>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "waybill/detail/threads.hpp"
@@ -14,14 +16,15 @@
 
 namespace waybill {
 
-/// A thread pool for the deliveries that the steps of subscriptions hand out. It starts a thread only when all others
-/// are busy, so idle subscriptions cost none. Thread-confined, except for running().
+/// A thread pool for the deliveries that a worker's steps hand out. It starts a thread only when all others are busy,
+/// so idle destinations cost none. Thread-confined, except for running().
 class DeliveryPool {
  public:
   using Delivery = std::function<void()>;
 
-  /// `on_end` is called after each delivery, on its thread.
-  explicit DeliveryPool(std::function<void()> on_end) : on_delivery_end_(std::move(on_end)) {}
+  /// `on_end` may be empty, and is called after each delivery, on its thread.
+  explicit DeliveryPool(std::size_t most_threads, std::function<void()> on_end = {})
+      : max_threads_(most_threads), on_delivery_end_(std::move(on_end)) {}
   ~DeliveryPool() { end(); }
   DeliveryPool(const DeliveryPool&) = delete;
   DeliveryPool& operator=(const DeliveryPool&) = delete;
@@ -32,9 +35,9 @@ class DeliveryPool {
     return unfinished_deliveries_;
   }
 
-  /// Throws std::system_error if it has no thread and can't start one. The deliveries then wait for the next call.
+  /// If it has no thread and the system has none to spare, the deliveries run within this call.
   void add(std::vector<Delivery> deliveries) {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     ++last_batch_number_;
     unfinished_in_last_batch_ = deliveries.size();
     unfinished_deliveries_ += deliveries.size();
@@ -43,10 +46,10 @@ class DeliveryPool {
       work_available_.notify_one();
     }
     try {
-      while (threads_.size() < unfinished_deliveries_)
+      while (threads_.size() < std::min(unfinished_deliveries_, max_threads_))
         threads_.push_back(detail::start_thread([this] { run_thread_loop(); }));
     } catch (const std::system_error&) {
-      if (threads_.empty()) throw;  // Otherwise the existing threads run the deliveries in turn.
+      while (threads_.empty() && !queued_deliveries_.empty()) run_next(lock);
     }
   }
 
@@ -56,7 +59,7 @@ class DeliveryPool {
     last_batch_finished_.wait_for(lock, longest, [this] { return unfinished_in_last_batch_ == 0; });
   }
 
-  /// Waits for the deliveries that have begun, and drops the others.
+  /// Waits for all deliveries, and ends the threads.
   void end() {
     {
       const std::lock_guard lock(mutex_);
@@ -64,26 +67,31 @@ class DeliveryPool {
     }
     work_available_.notify_all();
     for (std::thread& thread : std::exchange(threads_, {})) thread.join();
+    is_ending_ = false;
   }
 
  private:
   void run_thread_loop() {
-    for (;;) {
-      std::unique_lock lock(mutex_);
+    for (std::unique_lock lock(mutex_);; run_next(lock)) {
       work_available_.wait(lock, [this] { return is_ending_ || !queued_deliveries_.empty(); });
-      if (is_ending_) return;
-      auto [delivery, call] = std::move(queued_deliveries_.front());
-      queued_deliveries_.pop_front();
-      lock.unlock();
-      std::exchange(delivery, nullptr)();
-      lock.lock();
-      --unfinished_deliveries_;
-      if (call == last_batch_number_ && --unfinished_in_last_batch_ == 0) last_batch_finished_.notify_all();
-      lock.unlock();
-      on_delivery_end_();
+      if (queued_deliveries_.empty()) return;
     }
   }
 
+  void run_next(std::unique_lock<std::mutex>& lock) {
+    auto [delivery, call] = std::move(queued_deliveries_.front());
+    queued_deliveries_.pop_front();
+    lock.unlock();
+    std::exchange(delivery, nullptr)();
+    lock.lock();
+    --unfinished_deliveries_;
+    if (call == last_batch_number_ && --unfinished_in_last_batch_ == 0) last_batch_finished_.notify_all();
+    lock.unlock();
+    if (on_delivery_end_) on_delivery_end_();
+    lock.lock();
+  }
+
+  std::size_t max_threads_;
   std::function<void()> on_delivery_end_;
   mutable std::mutex mutex_;
   std::condition_variable work_available_;

@@ -1,7 +1,7 @@
 #pragma once
 // The kind of worker that claims, delivers and records the events of a route.
 
-#include "runner/delivery_thread.hpp"
+#include "runner/delivery_pool.hpp"
 #include "runner/relay_worker.hpp"
 #include "waybill/detail/store_services.hpp"
 
@@ -29,7 +29,7 @@ class RouteWorker final : public RelayWorker {
   std::optional<Duration> step_due_in() override { return relay_.step_due_in(); }
   void look_everywhere() override { relay_.look_everywhere(); }
   bool is_settled() override { return relay_.settled(); }
-  void end_deliveries() override { delivery_thread_.end(); }
+  void end_deliveries() override { pool_.end(); }
   [[nodiscard]] bool is_any_down() const override {
     return std::any_of(routes().begin(), routes().end(), [](const Route& route) {
       const DestinationState state = route.gate->state();
@@ -46,20 +46,34 @@ class RouteWorker final : public RelayWorker {
   [[nodiscard]] std::string_view name() const noexcept override { return "relay"; }
   [[nodiscard]] std::span<const Route> routes() const noexcept override { return relay_.routes(); }
   std::vector<Token> in_flight() override { return relay_.in_flight().tokens(); }
-  [[nodiscard]] bool is_delivering() const override { return delivery_thread_.is_busy(); }
-  [[nodiscard]] Duration blocked_for() const noexcept override { return delivery_thread_.blocked_for(); }
+  [[nodiscard]] bool is_delivering() const override { return pool_.running() > 0; }
+  [[nodiscard]] Duration blocked_for() const noexcept override {
+    const Duration begun = deliver_call_began_at_;
+    return begun == kIdle ? Duration{0} : steady_time() - begun;
+  }
+  [[nodiscard]] const RelayOptions& options() const noexcept { return relay_.options(); }
 
  private:
-  /// Returns the options with the settings that let the relay deliver on `delivery_thread_`.
+  static constexpr Duration kIdle = Duration::max();
+
+  void deliver() {
+    do {
+      deliver_call_began_at_ = steady_time();
+    } while (relay_.deliver(kInterruptLook));
+    deliver_call_began_at_ = kIdle;
+  }
+
+  /// Returns the options with the settings that let the relay deliver on the thread of `pool_`.
   RelayOptions with_delivery_thread(RelayOptions options) {
-    options.on_work = [this] { delivery_thread_.notify(); };
+    options.on_work = [this] { pool_.add({[this] { deliver(); }}); };
     options.stopwatch = steady_time;
     return options;
   }
 
   ITelemetry& telemetry_;
   Relay relay_;
-  DeliveryThread delivery_thread_{relay_};
+  std::atomic<Duration> deliver_call_began_at_{kIdle};
+  DeliveryPool pool_{1};
 };
 
 }  // namespace waybill

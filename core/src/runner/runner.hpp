@@ -1,7 +1,6 @@
 #pragma once
 // The loop that runs a relay's steps on threads. Its other jobs have classes of their own: IdleWorkers waits for work,
-// Heartbeat extends leases, DrainCoordinator ends a drain, SharedPartitionLease holds partitions, and
-// RunnerRegistration shows the runner to other relays.
+// Heartbeat extends leases, DrainCoordinator ends a drain, and SharedPartitionLease holds partitions.
 
 #include <numeric>
 #include <thread>
@@ -10,7 +9,6 @@
 #include "runner/drain_coordinator.hpp"
 #include "runner/heartbeat.hpp"
 #include "runner/idle_workers.hpp"
-#include "runner/runner_registration.hpp"
 #include "runner/sharing.hpp"
 #include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"
@@ -42,8 +40,7 @@ class Runner {
         telemetry_(telemetry),
         log_(log ? std::move(log) : [](LogLevel, std::string_view) {}) {}
 
-  /// A delivery that is still under way may call the runner, so call stop() and join_threads() first.
-  ~Runner() = default;
+  ~Runner() { end_threads(); }
   Runner(const Runner&) = delete;
   Runner& operator=(const Runner&) = delete;
 
@@ -52,12 +49,14 @@ class Runner {
   /// is called after a step has failed.
   void adopt_worker(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error);
   [[nodiscard]] IdleWorkers& idle_workers() noexcept { return idle_workers_; }
-  RunSummary run();
+  /// The heartbeat performs the `renewals` too. open() or adopt_worker() must have been called.
+  RunSummary run(const std::vector<Heartbeat::Renewal>& renewals = {});
   /// Turns the run into a drain, also while it runs. Thread-safe.
   void drain() noexcept;
   void stop() noexcept { stop_within(options_.shutdown_deadline); }
   void stop_within(Duration deadline) noexcept;
-  void join_threads();
+  /// Stops, and waits for the deliveries under way. An owner that they may call must do so while it is whole.
+  void end_threads();
   [[nodiscard]] Duration since_last_step() const;
   [[nodiscard]] std::string problem() const;
   [[nodiscard]] std::string store_error() const;
@@ -69,6 +68,21 @@ class Runner {
     return summary_.total;
   }
 
+ protected:
+  /// Adds to RunnerOptions::steer. Call it before run().
+  void add_steering(std::function<bool(IEventRepository&)> steer);
+
+  OpenRepository open_repository_;
+  OpenRoutes open_routes_;
+  RunnerOptions options_;
+  ITelemetry& telemetry_;
+  LogSink log_;
+  StopFlag stop_flag_;  ///< It is set together with `stop_deadline_`, and ends sleeps.
+  // open() sets these.
+  std::unique_ptr<IEventRepository> store_;  ///< The connection of run()'s own thread, and so of the heartbeat.
+  std::vector<const Route*> served_routes_;  ///< Each route as its first worker has it.
+  Ordering ordering_{};                      ///< The order that the rules have decided.
+
  private:
   /// Fills in defaults. Throws ConfigError if a route has no worker.
   static RunnerOptions with_defaults(RunnerOptions options);
@@ -76,12 +90,8 @@ class Runner {
     return std::accumulate(options_.workers.begin(), options_.workers.end(), std::size_t{0});
   }
   [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
-  /// Adds the runner to the store's list of relays, if other relays need to know of it.
-  void register_in_relay_list();
   void start(RelayWorker& worker);
-  /// Returns what the heartbeat must renew besides the events' leases: the partition lease and the list entry.
-  [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
-  void end_stuck_deliveries();
+  void end_stuck_deliveries(const std::vector<Heartbeat::Renewal>& renewals);
   /// After adopt_worker() there is no `store_`, and this returns the worker's connection. That is safe, because such a
   /// worker extends its own leases, so the heartbeat never writes through it.
   [[nodiscard]] IEventRepository& heartbeat_store() const { return store_ ? *store_ : *workers_.front()->repository; }
@@ -98,15 +108,9 @@ class Runner {
   /// Sleeps, but not beyond stop().
   void pause(Duration length) const { (void)stop_flag_.sleep(length); }
 
-  OpenRepository open_repository_;
-  OpenRoutes open_routes_;
-  RunnerOptions options_;
-  ITelemetry& telemetry_;
-  LogSink log_;
   std::function<void()> on_error_;
   std::atomic<bool> is_draining_{options_.drain};
   StopDeadline stop_deadline_;
-  StopFlag stop_flag_;        ///< It is set together with `stop_deadline_`, and ends sleeps.
   mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
   RunSummary summary_;
   /// It is empty if the runner takes events of all partitions.
@@ -115,8 +119,6 @@ class Runner {
   IdleWorkers idle_workers_{workers_, options_, stop_deadline_, telemetry_};
   DrainCoordinator drain_coordinator_{worker_count(), stop_deadline_};
   Heartbeat heartbeat_{workers_, options_.relay.claim.lease, telemetry_, log_};
-  std::unique_ptr<IEventRepository> store_;  ///< The connection of run()'s own thread, and so of the heartbeat.
-  std::unique_ptr<RunnerRegistration> relay_list_entry_;
   std::thread overrun_heartbeat_thread_;  ///< Continues the heartbeat if a delivery still hangs when run() returns.
 };
 

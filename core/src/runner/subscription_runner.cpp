@@ -50,8 +50,6 @@ class SubscriptionWorker final : public RelayWorker {
   StepResult finish() override {
     is_finishing_ = true;
     relay_.request_stop();
-    // This starts threads for any deliveries that still wait because none could be started earlier.
-    pool_.add({});
     StepResult result = relay_.under_way() > 0 ? relay_.finish() : StepResult{};
     result.under_way = relay_.under_way();
     return result;
@@ -95,7 +93,7 @@ class SubscriptionWorker final : public RelayWorker {
   IdleWorkers& idle_workers_;
   std::size_t max_threads_;
   SubscriptionRelay relay_;
-  DeliveryPool pool_{[this] { idle_workers_.wake_for_outcomes(*this); }};
+  DeliveryPool pool_{max_threads_, [this] { idle_workers_.wake_for_outcomes(*this); }};
   Duration batching_wait_{0};
   bool is_finishing_{false};
 };
@@ -106,7 +104,6 @@ RunnerOptions to_runner_options(const SubscriptionRunnerOptions& given) {
   options.relay.recovery_interval = Duration{0};  // A step knows when the leases of other relays end.
   options.poll = given.poll;
   options.shutdown_deadline = given.shutdown_deadline;
-  options.lists_itself = false;
   options.idle_poll = given.idle_poll;
   return options;
 }
@@ -127,10 +124,7 @@ SubscriptionRunner::SubscriptionRunner(std::unique_ptr<IEventRepository> store, 
                       std::move(on_error));
 }
 
-SubscriptionRunner::~SubscriptionRunner() {
-  impl_->stop();
-  impl_->join_threads();
-}
+SubscriptionRunner::~SubscriptionRunner() { impl_->end_threads(); }
 
 RunSummary SubscriptionRunner::run() { return impl_->run(); }
 void SubscriptionRunner::drain() noexcept { impl_->drain(); }

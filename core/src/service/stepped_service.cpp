@@ -6,7 +6,6 @@
 
 #include "service/store_plan.hpp"
 #include "waybill/detail/notes.hpp"
-#include "waybill/outage.hpp"
 
 namespace waybill::detail {
 namespace {
@@ -49,7 +48,6 @@ class SteppedService::Impl {
   StepResult step() {
     apply_changed_rules();
     remove_old_events();
-    (void)outages_.look(*store_, store_->now().time_since_epoch());
     return relay_->step();
   }
 
@@ -88,7 +86,6 @@ class SteppedService::Impl {
   const Connectors connectors_;
   const StorePlan plan_{plan_stores(options_, connectors_).front()};
   const std::unique_ptr<IEventRepository> store_{plan_.served.store.connect()};
-  OutageWatch outages_{plan_.watched_routes(), plan_.log};
   std::optional<std::string> stored_rules_text_;
   std::optional<PlanWithStoreRules> plan_with_rules_;
   std::optional<Relay> relay_;

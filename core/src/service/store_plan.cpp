@@ -6,10 +6,10 @@
 
 #include <algorithm>
 
-#include "flow/outage_note.hpp"
 #include "rules/ruled_options.hpp"
 #include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"
+#include "waybill/detail/removal_rules.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
@@ -17,6 +17,30 @@
 
 namespace waybill {
 namespace {
+
+/// Returns whether the process has set any polling interval itself. That setting is then meant for an idle relay too,
+/// so the rule `idle-poll` is ignored.
+bool has_explicit_poll_interval(const ServiceOptions& options) {
+  const ServiceOptions usual;
+  const auto is_pace = [](const std::string& name) { return name == "poll" || name == "recovery"; };
+  return options.idle_poll != usual.idle_poll || options.poll != usual.poll || options.recovery != usual.recovery ||
+         std::any_of(options.named.begin(), options.named.end(), is_pace);
+}
+
+/// Returns the options with the rules applied, and with an empty list of stores.
+ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTraits& store, ServiceOptions options,
+                                          const LogSink& log) {
+  options.stores.clear();
+  apply_order_rules(rules, options.ordering, options.dead_head, store, log);
+  options.maintenance.retention = retention_by(rules, options.maintenance.retention, options.named, log);
+  apply_retry_rule(rules, store, options.retry, options.named, log);
+  options.write_once =
+      value_by(rules, store, "write-once", options.write_once ? "yes" : "no", "no", options.named, log) == "yes";
+  if (!has_explicit_poll_interval(options))
+    options.idle_poll = parse_duration(rules.value_or_default("idle-poll", store)).value_or(Duration{0});
+  apply_batch_rule(rules, store, options.smallest_batch, options.batch, options.named, log);
+  return options;
+}
 
 /// Validates the routes, puts them in the order in which they are tried, and sets their numbers of workers. A store
 /// that has subscriptions but no route gets the route to kHandoverUrl, which sends nothing and only finishes events.
@@ -94,22 +118,6 @@ std::string StorePlan::partition_group(bool writes_once) const {
   return std::to_string(Partitions::hash_of(patterns)) + (writes_once ? "" : " claims");
 }
 
-std::vector<OutageWatch::Destination> StorePlan::watched_routes() const {
-  std::vector<OutageWatch::Destination> watched;
-  for (const RouteOptions& route : served.routes) {
-    watched.push_back(
-        {Outage::key_of_route(route.pattern), route.name(), gates[watched.size()], route.policy.pause_after});
-    // If dead events are cancelled, a failing destination may leave no failed events behind. Taking that for its
-    // recovery would let the next events die too.
-    if (route.policy.cancel_dead || !options.cancel_dead.empty()) continue;
-    watched.back().has_failed_events = [pattern = route.pattern](IEventRepository& store, const FailureUnit& unit,
-                                                                 bool dead) {
-      return has_failed_events(store, pattern, unit, dead);
-    };
-  }
-  return watched;
-}
-
 RunnerOptions StorePlan::runner_options() const {
   RunnerOptions runner;
   runner.workers = worker_counts;
@@ -120,6 +128,7 @@ RunnerOptions StorePlan::runner_options() const {
   runner.on_stuck = options.on_stuck;
   RelayOptions& relay = runner.relay;
   relay.claim.owner = options.owner.empty() ? unique_owner() : options.owner;
+  relay.has_rules_applied = true;
   relay.claim.limit = options.batch;
   relay.smallest_batch = options.smallest_batch;
   relay.rejects_unreadable = rules.value("preset") == "device";
@@ -181,6 +190,7 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
     if (connectors.timeout_of) route.timeout = connectors.timeout_of(given.url);
     route.cancel_dead = given.policy.cancel_dead;
     route.max_age = given.max_age;
+    route.pause_after = given.policy.pause_after;
     route.advice = served.advice;
     routes.push_back(std::move(route));
   }

@@ -7,7 +7,6 @@
 
 #include "service/shared_destination.hpp"
 #include "waybill/detail/transport_store.hpp"
-#include "waybill/outage.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/write_once.hpp"
 
@@ -38,7 +37,6 @@ struct StorePlan {
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool has_shared_destination() const;
   [[nodiscard]] RunnerOptions runner_options() const;
-  [[nodiscard]] std::vector<OutageWatch::Destination> watched_routes() const;
   /// Returns the name under which relays with these routes share partitions, or "" if this one does not.
   [[nodiscard]] std::string partition_group(bool writes_once) const;
   /// Returns what the transports of this store are opened with.
@@ -49,7 +47,7 @@ struct StorePlan {
   /// Serves as RelayRunner::OpenRoutes.
   /// Transports that read the store do so through `write_once`, if it is given.
   [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {}) const;
-  /// Returns the options for WriteOnce. The caller must still set `owner` and `has_rival`.
+  /// Returns the options for WriteOnce. The caller must still set `owner`.
   [[nodiscard]] WriteOnceOptions write_once_options() const;
 };
 

@@ -2,7 +2,7 @@
 // sources, maintenance and the status writer. A run also ends when the store's rules change, so that a new one can
 // apply them.
 //
-// The thread that calls run() runs the routes' RelayRunner. The subscriptions, each source, maintenance and the status
+// The thread that calls run() runs the routes' Runner. The subscriptions, each source, maintenance and the status
 // writer have threads of their own. `store_` is the connection for background work, and needs the lock of
 // `background_connection_` once those threads run.
 //
@@ -15,7 +15,6 @@
 
 #include "relay/age_limit.hpp"
 #include "relay/running.hpp"
-#include "runner/predecessors.hpp"
 #include "service/address_check.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
@@ -56,16 +55,16 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       plan_with_rules_(given, *store_),
       plan_(plan_with_rules_.plan()),
       traits_(store_->store_traits()),
-      may_write_once_(store_->services().write_once_table() != nullptr && !plan_.served.routes.empty()),
       options_(plan_.runner_options()),
-      relay_list_entry_(listed_relay(plan_, options_.relay.claim.owner, may_write_once_ && plan_.options.write_once)),
+      relay_list_entry_(listed_relay(plan_, options_.relay.claim.owner,
+                                     plan_.options.write_once && !plan_.served.routes.empty() &&
+                                         store_->services().write_once_table() != nullptr)),
       write_once_(open_write_once()),
       routes_(states_of(plan_.served.routes, options_.relay.claim.ordering, options_.relay.claim.dead_head)),
       sampler_(routes_, *plan_.served.telemetry),
       commands_(routes_, plan_.gates, plan_.log),
-      outages_(plan_.watched_routes(), plan_.log),
       shared_route_tracker_(plan_),
-      registration_(relay_list_entry_, traits_, may_write_once_),
+      registration_(relay_list_entry_, *store_, write_once_ ? &*write_once_ : nullptr, plan_.log),
       sources_(plan_, drain),
       status_writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
@@ -81,10 +80,8 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   const std::lock_guard turn(*background_connection_);
   maintenance_.emplace(given.options.maintenance, plan_.served.store, traits_, plan_.log, drain, plan_.rules,
                        given.options.named, is_on_server ? background_connection_ : nullptr);
-  // These two come last, so that a service that can't begin writes nothing.
-  if (runner_) free_partitions_of_dead_relays(*store_, plan_.log);
-  status_writer_.open(*store_);
-  must_await_handover_ = may_write_once_ && needs_write_once_handover(*store_, registration_);
+  // This comes last, so that a service that can't begin writes nothing.
+  registration_.join(*store_, [this] { status_writer_.open(*store_); });
   rules_check_task_.run_if_due([] {});  // They have just been read.
   status_thread_.start([this](bool woken) { return update_status(woken); });
 }
@@ -128,9 +125,6 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   if (!relay_list_entry_.write_once) return std::nullopt;
   WriteOnceOptions options = plan_.write_once_options();
   options.owner = relay_list_entry_.partition_owner;
-  options.has_rival = [this](IEventRepository& store) {
-    return registration_.yields_to_conflicting_relay(store, plan_.log);
-  };
   return WriteOnce(std::move(options));
 }
 
@@ -145,7 +139,7 @@ bool StoreService::have_waiting_types_changed() {
   return waiting_type_count_.exchange(waiting) != waiting;
 }
 
-std::unique_ptr<RelayRunner> StoreService::open_runner() {
+std::unique_ptr<Runner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
   const auto has_max_age = [](const RouteOptions& route) { return route.max_age.has_value(); };
   if (traits_.may_have_local_times && std::any_of(plan_.served.routes.begin(), plan_.served.routes.end(), has_max_age))
@@ -155,7 +149,6 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
                                      "store's URL");
   RunnerOptions options = options_;
   options.drain = is_drain_;
-  options.lists_itself = false;
   options.relay.may_deliver = sources_.may_deliver();
   options.expects_events = [this] { return sources_.is_any_running(); };
   if (!write_once_) options.partition_group = relay_list_entry_.partition_group;
@@ -167,11 +160,9 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   options.steer = [this](IEventRepository& own) {
     subscriptions_->start_if_needed(own);
     const bool availability_changed = shared_route_tracker_.has_availability_changed();
-    const bool has_work = outages_.look(own, steady_time());
     const bool has_types = have_waiting_types_changed();
-    return commands_.poll(own) || availability_changed || has_work || has_types;
+    return commands_.poll(own) || availability_changed || has_types;
   };
-  options.relay.on_claim = [this] { outages_.expect_news(); };
   options.on_activity = [this] { status_thread_.wake(); };
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
@@ -179,7 +170,7 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
     return shared_route_tracker_.wrap_connection(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store))
                                                                           : std::move(store));
   };
-  auto runner = std::make_unique<RelayRunner>(
+  auto runner = std::make_unique<Runner>(
       connect, [this](std::size_t only) { return plan_.open_routes(only, write_once_); }, std::move(options), sampler_,
       plan_.log);
   runner->open();
@@ -221,7 +212,7 @@ StoreReport StoreService::run() {
   });
   if (!runner_) sources_.wait();
   if (runner_) {
-    if (must_await_handover_) await_write_once_handover(plan_.served.store, registration_, stop_, plan_.log);
+    registration_.await_handover(plan_.served.store, stop_);
     subscriptions_->begin();
     report.summary = runner_->run();
     report.dead_deliveries = subscriptions_->end(report.summary, is_drain_);
@@ -239,7 +230,6 @@ std::optional<std::uint64_t> StoreService::close() {
   maintenance_->end();
   const std::lock_guard turn(*background_connection_);
   if (write_once_) end_write_once();
-  if (runner_) outages_.last_look(*store_);
   status_writer_.close(*store_);
   if (!runner_) return std::nullopt;
   try {
@@ -259,7 +249,7 @@ void StoreService::stop_background_work(bool now) {
 
 void StoreService::stop(bool now) {
   stop_background_work(now);
-  if (runner_) now ? runner_->stop_now() : runner_->stop();
+  if (runner_) now ? runner_->stop_within(kImmediateStopDeadline) : runner_->stop();
 }
 
 std::string StoreService::store_error() const {

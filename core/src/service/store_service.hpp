@@ -6,6 +6,8 @@
 #include <memory>
 #include <optional>
 
+#include "runner/relay_presence.hpp"
+#include "runner/runner.hpp"
 #include "service/route_share.hpp"
 #include "service/side_connection.hpp"
 #include "service/source_threads.hpp"
@@ -55,7 +57,7 @@ class StoreService {
   void fill_status(StoreStatus& status) const;
 
  private:
-  [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
+  [[nodiscard]] std::unique_ptr<Runner> open_runner();
   [[nodiscard]] std::optional<WriteOnce> open_write_once();
   void warn_of_clock_skew();
   /// Returns the error of the store at which the routes or the subscriptions fail now, if any. Thread-safe.
@@ -75,18 +77,14 @@ class StoreService {
   const PlanWithStoreRules plan_with_rules_;
   const StorePlan& plan_;
   const StoreTraits traits_;
-  /// The relay has routes, and its table supports write-once delivery, in which a row is updated only after its event
-  /// was delivered. This relay need not use that mode, but must then know of others that do.
-  const bool may_write_once_;
   const RunnerOptions options_;
   const ListedRelay relay_list_entry_;
   const std::optional<WriteOnce> write_once_;
   const std::vector<RouteState> routes_;
   RouteSampler sampler_;
   OperatorCommandPoller commands_;
-  OutageWatch outages_;
   SharedRouteTracker shared_route_tracker_;
-  RelayRegistration registration_;
+  RelayPresence registration_;
   SourceThreads sources_;
   StatusWriter status_writer_;
   ThrottledTask rules_check_task_{std::chrono::seconds{5}};
@@ -94,10 +92,9 @@ class StoreService {
   std::atomic<std::size_t> waiting_type_count_{0};
   PeriodicTask status_thread_;
   std::unique_ptr<SubscriptionService> subscriptions_;
-  std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
+  std::unique_ptr<Runner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr source_error_;
-  bool must_await_handover_{false};
   StopFlag stop_;
 };
 

@@ -5,6 +5,7 @@
 #include "waybill/subscription_relay.hpp"
 
 #include <algorithm>
+#include <array>
 #include <mutex>
 
 #include "base/invariant.hpp"
@@ -12,6 +13,7 @@
 #include "fan_out.hpp"
 #include "pacing.hpp"
 #include "queue.hpp"
+#include "relay/route_setup.hpp"
 #include "relay/running.hpp"
 #include "relay/undelivered_log.hpp"
 #include "scans.hpp"
@@ -479,6 +481,7 @@ SubscriptionRelay::SubscriptionRelay(IEventRepository& repository, SubscriptionO
     throw ConfigError("a relay for subscriptions needs `open` and a stopwatch");
   for (const auto& [subscription, start] : options.configured) require_valid(subscription);
   require_valid(options.relay, {});
+  follow_rules(repository, options.relay, std::array{&options.retry}, log);
   impl_ = std::make_unique<Impl>(
       repository, subscribed::WorkerContext{std::move(options), subscribed::thread_safe_random(std::move(random)),
                                             telemetry, std::move(log)});

@@ -169,13 +169,8 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   records_loaded_at_ = now;
 }
 
-void WriteOnce::Shared::set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search) {
-  const std::lock_guard lock(mutex);
-  if (!options.has_rival) finds_conflicting_relay_ = std::move(search);
-}
-
 void WriteOnce::Shared::check_for_conflicting_relay(IEventRepository& store, Timestamp now) {
-  has_conflicting_relay_ = finds_conflicting_relay_ && finds_conflicting_relay_(store);
+  has_conflicting_relay_ = finds_conflicting_relay && finds_conflicting_relay(store);
   conflict_checked_at_ = now;
 }
 

@@ -75,9 +75,6 @@ class WriteOnce::Shared {
   /// runs, which sees only the rows, or if deliveries are slow or keep failing, so that holding partitions would keep
   /// work from relays that could do it.
   [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || would_hold_up_other_relays(); }
-  /// Sets the function that detects conflicting relays, unless the options have one. Unlike the other methods, it locks
-  /// the mutex itself.
-  void set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search);
 
   const WriteOnceOptions options;
   std::mutex mutex;
@@ -88,6 +85,7 @@ class WriteOnce::Shared {
   std::uint64_t takeover_count{0};
   bool has_backlog{false};  ///< The last choice has left events that could have been taken.
   std::optional<Timestamp> head_of_line_blocked_at{};
+  std::function<bool(IEventRepository&)> finds_conflicting_relay{};  ///< See WriteOnce::yield_to().
 
  private:
   [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
@@ -105,7 +103,6 @@ class WriteOnce::Shared {
   std::optional<Timestamp> leased_at_;
   std::vector<bool> is_probe_waiting_;  ///< For each route, whether a probe waits for an event.
   std::vector<bool> is_in_trouble_;  ///< For each route, whether yield_partitions() last found it left to other relays.
-  std::function<bool(IEventRepository&)> finds_conflicting_relay_{options.has_rival};
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;
   /// Partitions were gained, and the store's delivery records have not been loaded since.

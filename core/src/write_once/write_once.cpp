@@ -20,6 +20,11 @@ std::unique_ptr<IEventRepository> WriteOnce::wrap(std::unique_ptr<IEventReposito
   return std::make_unique<write_once::Connection>(std::move(store), *this);
 }
 
+void WriteOnce::yield_to(std::function<bool(IEventRepository&)> has_rival) const {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->finds_conflicting_relay = std::move(has_rival);
+}
+
 void WriteOnce::resign(IEventRepository& store) const {
   const std::lock_guard lock(shared_->mutex);
   shared_->resign(store);

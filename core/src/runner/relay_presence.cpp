@@ -2,10 +2,11 @@
 // the partitions of dead ones, waits for running ones to give up their leases, and updates the rows of the events that
 // they have delivered, so that none is sent twice.
 
-#include "runner/predecessors.hpp"
+#include "runner/relay_presence.hpp"
 
+#include "waybill/detail/store_services.hpp"
 #include "waybill/partition_lease.hpp"
-#include "waybill/write_once.hpp"
+#include "write_once/shared.hpp"
 
 namespace waybill {
 namespace {
@@ -21,7 +22,13 @@ PartitionLease partition_lease_of(const ListedRelay& relay) {
   return {relay.partition_group, relay.partition_owner, relay.lease, 1, steady_time};
 }
 
-}  // namespace
+ListedRelay with_mode(ListedRelay relay, const WriteOnce* write_once) {
+  if (write_once == nullptr) return relay;
+  relay.write_once = true;
+  relay.partition_group = write_once->shared().options.group;
+  relay.partition_owner = write_once->shared().options.owner;
+  return relay;
+}
 
 // Resigns each dead relay's lease in that relay's name, so that nobody has to wait for it to run out. Here and below,
 // `lease.look(store).owner` is true while the relay for which `lease` was made has an unexpired lease.
@@ -43,22 +50,47 @@ bool needs_write_once_handover(IEventRepository& store, const RelayRegistration&
   return false;  // A relay that can't read notes goes by the rows.
 }
 
-void await_write_once_handover(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
-                               const LogSink& log) try {
+}  // namespace
+
+RelayPresence::RelayPresence(const ListedRelay& relay, IEventRepository& store, const WriteOnce* write_once,
+                             LogSink log)
+    : RelayRegistration(with_mode(relay, write_once), store.store_traits(),
+                        !relay.routes.empty() && store.services().write_once_table() != nullptr),
+      has_routes_(!relay.routes.empty()),
+      write_once_(write_once != nullptr ? std::optional(*write_once) : std::nullopt),
+      log_(std::move(log)) {
+  if (write_once_)
+    write_once_->yield_to([this](IEventRepository& own) { return yields_to_conflicting_relay(own, log_); });
+}
+
+RelayPresence::~RelayPresence() {
+  if (write_once_) write_once_->yield_to({});
+}
+
+// Registering removes dead relays from the list, so their partitions are freed first.
+void RelayPresence::join(IEventRepository& store, const std::function<void()>& list) {
+  if (has_routes_) free_partitions_of_dead_relays(store, log_);
+  list();
+  must_await_handover_ =
+      has_routes_ && store.services().write_once_table() != nullptr && needs_write_once_handover(store, *this);
+}
+
+void RelayPresence::await_handover(const Store& served, const StopFlag& stop) const try {
+  if (!must_await_handover_) return;
   const std::unique_ptr<IEventRepository> connection = served.connect();
   IEventRepository& store = *connection;
-  for (const ListedRelay& rival : relay.conflicting_relays(store)) {
+  for (const ListedRelay& rival : conflicting_relays(store)) {
     if (!rival.write_once) continue;
     PartitionLease lease = partition_lease_of(rival);
     if (!lease.look(store).owner) continue;
-    log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
-    while (stop.sleep(kConflictPollInterval) && lease.look(store).owner) free_partitions_of_dead_relays(store, log);
+    log_(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
+    while (stop.sleep(kConflictPollInterval) && lease.look(store).owner) free_partitions_of_dead_relays(store, log_);
   }
   if (count_unwritten(store).events == 0) return;
-  log(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
+  log_(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
   write_recorded(store, [&] { return !stop.is_stopped(); });
 } catch (const StorageError& error) {
-  log(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
+  log_(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
 }
 
 }  // namespace waybill
