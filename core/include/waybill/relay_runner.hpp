@@ -90,7 +90,7 @@ class RelayRunner {
   /// Why the relay does not do its work: it has not begun, its store is away, or a worker has ended no step for longer
   /// than a wait, a lease and its route's timeout take. Empty: it does, whatever its destinations do. Thread-safe.
   [[nodiscard]] std::string problem() const;
-  /// Returns the error of a worker's last step, or of the last renewal of partitions, if any. Thread-safe.
+  /// Returns the error of a worker's last step, if any. Thread-safe.
   [[nodiscard]] std::string store_error() const;
   /// Begins no further event, records those that end within the deadline, and releases the untried. Thread-safe.
   void stop() noexcept;

@@ -19,7 +19,7 @@ namespace waybill {
 /// Thread-safe, but only one thread at a time may call the methods that take a store.
 class Heartbeat {
  public:
-  /// Something else that the runner must renew while its workers run, such as its lease on partitions.
+  /// Something else that the runner must renew while its workers run, such as its entry in the list of relays.
   struct Renewal {
     SteadyTime due;
     Duration interval;

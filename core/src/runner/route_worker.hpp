@@ -4,6 +4,7 @@
 #include "runner/delivery_pool.hpp"
 #include "runner/relay_worker.hpp"
 #include "waybill/detail/store_services.hpp"
+#include "write_once/partition_holder.hpp"
 
 namespace waybill {
 
@@ -11,15 +12,22 @@ namespace waybill {
 /// that the transport does not have to wait for the store.
 class RouteWorker final : public RelayWorker {
  public:
+  /// The relay's partitions, if it holds any for claims, and the route of which this worker needs them.
+  struct Share {
+    std::optional<PartitionHolder>& holder;
+    std::size_t route;
+  };
+
   RouteWorker(std::size_t place, std::unique_ptr<IEventRepository> store, std::vector<Route> routes,
-              RelayOptions options, ITelemetry& telemetry, const LogSink& log)
+              RelayOptions options, Share share, ITelemetry& telemetry, const LogSink& log)
       : RelayWorker(place, std::move(store)),
+        share_(share),
         telemetry_(telemetry),
         relay_(*repository, std::move(routes), with_delivery_thread(std::move(options)), random_source(), telemetry,
                log) {}
 
   StepResult step() override {
-    StepResult result = relay_.step();
+    StepResult result = share_.holder ? step_in_partitions(*share_.holder) : relay_.step();
     telemetry_.count("relay_steps_total", {}, 1);
     // An event in flight that is neither in a window nor waiting for a locked row has an outcome to record at once.
     result.more = result.more || relay_.in_flight().size() > result.locked + result.under_way;
@@ -56,6 +64,27 @@ class RouteWorker final : public RelayWorker {
  private:
   static constexpr Duration kIdle = Duration::max();
 
+  // A relay that can't renew its lease claims nothing, since others will take its partitions. It still records
+  // outcomes.
+  StepResult step_in_partitions(PartitionHolder& holder) {
+    std::exception_ptr error;
+    bool is_whole = false;
+    held_ = Partitions{0};
+    try {
+      const std::lock_guard lock(holder.mutex);
+      holder.keep_lease(*repository, repository->now());
+      held_ = holder.lease.held(share_.route);
+      is_whole = holder.lease.share(share_.route).is_whole;
+    } catch (const StorageError&) {
+      error = std::current_exception();
+    }
+    StepResult result = relay_.step();
+    if (error && result.settled == 0 && result.under_way == 0) std::rethrow_exception(error);
+    result.limited = result.limited || !is_whole;  // A drain is not over while partitions change hands.
+    result.rescan_in = std::min(result.rescan_in.value_or(Duration::max()), PartitionHolder::kLeaseCheckInterval);
+    return result;
+  }
+
   void deliver() {
     do {
       deliver_call_began_at_ = steady_time();
@@ -67,9 +96,12 @@ class RouteWorker final : public RelayWorker {
   RelayOptions with_delivery_thread(RelayOptions options) {
     options.on_work = [this] { pool_.add({[this] { deliver(); }}); };
     options.stopwatch = steady_time;
+    if (!options.partitions) options.partitions = [this] { return held_; };
     return options;
   }
 
+  const Share share_;
+  Partitions held_{};  ///< The partitions of the running step.
   ITelemetry& telemetry_;
   Relay relay_;
   std::atomic<Duration> deliver_call_began_at_{kIdle};

@@ -3,8 +3,7 @@
 // complete. A drain is a run that ends once no event is due.
 //
 // The thread that calls run() extends the workers' leases meanwhile (Heartbeat). IdleWorkers makes workers wait for
-// work, DrainCoordinator decides when all of them have finished a drain, and SharedPartitionLease holds the relay's
-// share of the partitions if several relays divide the store.
+// work, and DrainCoordinator decides when all of them have finished a drain.
 
 #include "runner/runner.hpp"
 
@@ -19,6 +18,7 @@
 #include "waybill/detail/threads.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/writer_findings.hpp"
+#include "write_once/shared.hpp"
 
 namespace waybill {
 
@@ -43,7 +43,8 @@ void Runner::open() {
     for (unsigned worker_index = 0; worker_index < options_.workers[route]; ++worker_index) {
       std::unique_ptr<IEventRepository> store = pool.open(open_repository_);
       auto worker = std::make_unique<RouteWorker>(workers_.size(), std::move(store), open_routes_(route),
-                                                  options_of_next_worker(route), telemetry_, log_);
+                                                  options_of_next_worker(), RouteWorker::Share{partitions_, route},
+                                                  telemetry_, log_);
       ordering_ = worker->options().claim.ordering;
       if (worker_index == 0) served_routes_.push_back(&worker->routes()[std::min(route, worker->routes().size() - 1)]);
       workers_.push_back(std::move(worker));
@@ -56,12 +57,27 @@ void Runner::open() {
   }
   outages->follow(std::move(watched));
   add_steering([outages](IEventRepository& store) { return outages->look(store, steady_time()); });
-  if (!options_.partition_group.empty())
-    partition_lease_ = std::make_unique<SharedPartitionLease>(
-        options_, std::move(gates), [this] { idle_workers_.wake_all(); }, log_);
   store_ = open_repository_();
+  if (!options_.partition_group.empty()) hold_partitions(std::move(gates));
   log_writer_findings(*store_, log_);
   idle_workers_.open(*store_);
+}
+
+// A write-once store has a holder of its own, which its claims renew.
+void Runner::hold_partitions(std::vector<std::shared_ptr<Gate>> gates) {
+  if (const WriteOnce* once = store_->write_once()) {
+    const std::lock_guard lock(once->shared().mutex);
+    once->shared().always_holds = true;
+    return;
+  }
+  partitions_
+      .emplace(WriteOnceOptions{.group = options_.partition_group,
+                                .owner = options_.partition_owner,
+                                .lease = options_.relay.claim.lease,
+                                .log = log_,
+                                .gates = std::move(gates),
+                                .stopwatch = steady_time})
+      .always_holds = true;
 }
 
 void Runner::add_steering(std::function<bool(IEventRepository&)> steer) {
@@ -82,10 +98,9 @@ void Runner::drain() noexcept {
   idle_workers_.wake_all();
 }
 
-RelayOptions Runner::options_of_next_worker(std::size_t route) {
+RelayOptions Runner::options_of_next_worker() {
   RelayOptions options = options_.relay;
   if (worker_count() > 1) options.claim.owner += "/" + std::to_string(workers_.size());
-  if (!options_.partition_group.empty()) options.partitions = [this, route] { return partition_lease_->held(route); };
   options.overlap = options_.overlap;
   options.on_outcomes = [this, worker_index = workers_.size()] {
     idle_workers_.wake_for_outcomes(*workers_[worker_index]);
@@ -113,13 +128,9 @@ RunSummary Runner::run(const std::vector<Heartbeat::Renewal>& renewals) {
   heartbeat_.note_start_of_workers();
   idle_workers_.start(services.is_on_server() && !is_draining_ ? options_.idle_poll : Duration{0});
   for (const auto& worker : workers_) start(*worker);
-  std::vector<Heartbeat::Renewal> all = renewals;
-  if (partition_lease_)
-    all.push_back(
-        {SteadyTime{}, partition_lease_->interval(), [this] { partition_lease_->renew_and_log_errors(*store_); }});
-  const bool have_ended = heartbeat_.run(heartbeat_store(), stop_deadline_, all);
+  const bool have_ended = heartbeat_.run(heartbeat_store(), stop_deadline_, renewals);
 
-  if (partition_lease_) partition_lease_->resign(*store_);
+  resign_partitions();
   if (options_.relay.outages) options_.relay.outages->last_look(*store_);
   if (!have_ended) end_stuck_deliveries(renewals);
   file_watch.reset();
@@ -133,6 +144,14 @@ RunSummary Runner::run(const std::vector<Heartbeat::Renewal>& renewals) {
   const std::lock_guard lock(mutex_);
   summary_.breaker_open |= is_down;
   return summary_;
+}
+
+void Runner::resign_partitions() try {
+  if (!partitions_) return;
+  const std::lock_guard lock(partitions_->mutex);
+  partitions_->resign(*store_);
+} catch (const StorageError&) {
+  // The lease will run out by itself.
 }
 
 // If no thread can be started, this retries with a backoff. After a stop the worker only has to finish, which it can do
@@ -245,12 +264,6 @@ bool Runner::step(RelayWorker& worker) {
     return false;
   }
   if (result.more || (result.claimed > 0 && result.under_way == 0)) return true;
-  // A drain is not over while partitions change hands.
-  if (may_end && result.under_way == 0 && partition_lease_ &&
-      (!partition_lease_->renew(*worker.repository) || idle_workers_.has_missed_wake_all(worker))) {
-    pause(partition_lease_->interval() / 8);
-    return true;
-  }
   if (may_end && !result.limited) return continues_drain(worker, progress);
   wait_for_work(worker, result, took, is_draining_ && !may_end ? DrainCoordinator::kIdleWait : Duration::max());
   return true;
@@ -332,7 +345,7 @@ std::string Runner::store_error() const {
   if (!heartbeat_.is_any_worker_running()) return {};
   for (const auto& worker : workers_)
     if (std::string own = worker->status.problem(); !worker->ended && !own.empty()) return own;
-  return partition_lease_ ? partition_lease_->problem() : std::string{};
+  return {};
 }
 
 std::string Runner::problem() const {

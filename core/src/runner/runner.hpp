@@ -1,6 +1,6 @@
 #pragma once
 // The loop that runs a relay's steps on threads. Its other jobs have classes of their own: IdleWorkers waits for work,
-// Heartbeat extends leases, DrainCoordinator ends a drain, and SharedPartitionLease holds partitions.
+// Heartbeat extends leases, and DrainCoordinator ends a drain.
 
 #include <numeric>
 #include <thread>
@@ -9,9 +9,9 @@
 #include "runner/drain_coordinator.hpp"
 #include "runner/heartbeat.hpp"
 #include "runner/idle_workers.hpp"
-#include "runner/sharing.hpp"
 #include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"
+#include "write_once/partition_holder.hpp"
 
 namespace waybill {
 
@@ -89,7 +89,9 @@ class Runner {
   [[nodiscard]] std::size_t worker_count() const {
     return std::accumulate(options_.workers.begin(), options_.workers.end(), std::size_t{0});
   }
-  [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
+  [[nodiscard]] RelayOptions options_of_next_worker();
+  void hold_partitions(std::vector<std::shared_ptr<Gate>> gates);
+  void resign_partitions();
   void start(RelayWorker& worker);
   void end_stuck_deliveries(const std::vector<Heartbeat::Renewal>& renewals);
   /// After adopt_worker() there is no `store_`, and this returns the worker's connection. That is safe, because such a
@@ -113,8 +115,8 @@ class Runner {
   StopDeadline stop_deadline_;
   mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
   RunSummary summary_;
-  /// It is empty if the runner takes events of all partitions.
-  std::unique_ptr<SharedPartitionLease> partition_lease_;
+  /// It is empty if the runner takes events of all partitions, or its store is write-once.
+  std::optional<PartitionHolder> partitions_;
   RelayWorkers workers_;
   IdleWorkers idle_workers_{workers_, options_, stop_deadline_, telemetry_};
   DrainCoordinator drain_coordinator_{worker_count(), stop_deadline_};

@@ -151,7 +151,7 @@ std::unique_ptr<Runner> StoreService::open_runner() {
   options.drain = is_drain_;
   options.relay.may_deliver = sources_.may_deliver();
   options.expects_events = [this] { return sources_.is_any_running(); };
-  if (!write_once_) options.partition_group = relay_list_entry_.partition_group;
+  if (plan_.options.partitions) options.partition_group = relay_list_entry_.partition_group;
   options.partition_owner = relay_list_entry_.partition_owner;
   options.trust_wakeups = traits_.wakes_for_all_work;
   if (traits_.spares_flash) options.relay.record_within *= 4;

@@ -1,8 +1,6 @@
 // Takes, renews and gives up a write-once relay's lease on partitions. Such a relay delivers events without claiming
 // their rows, so only this lease keeps other relays from sending the same events. A "usual" claim is one that does mark
-// the rows. The leases of all relays of a group are kept in one metadata entry ("note"), with a set of partitions for
-// each relay and route. A route's Gate is its flow control: it knows whether the destination is slow, paused or down,
-// and lets a single event through as a "probe" to test one that is down.
+// the rows. partition_holder.cpp has the rules that hold for any relay with partitions.
 
 #include "write_once/shared.hpp"
 
@@ -12,24 +10,13 @@ namespace waybill {
 
 using write_once::is_recent;
 
-WriteOnce::Shared::Shared(WriteOnceOptions given)
-    : options(std::move(given)),
-      lease(options.group, options.owner, options.lease, std::max<std::size_t>(options.gates.size(), 1),
-            options.stopwatch),
-      is_probe_waiting_(lease.routes()),
-      is_in_trouble_(lease.routes()) {}
+WriteOnce::Shared::Shared(WriteOnceOptions given) : PartitionHolder(std::move(given)), is_in_trouble_(lease.routes()) {}
 
 // A worker serves one route, which is the first that its request takes events of.
 std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
   std::size_t route = 0;
   while (route + 1 < std::min(lease.routes(), request.routes.size()) && !request.routes[route].take) ++route;
   return route;
-}
-
-// Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
-// lease's length, and heartbeats come after a third.
-bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
-  return is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
 }
 
 // Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
@@ -59,27 +46,6 @@ bool WriteOnce::Shared::would_hold_up_other_relays() const {
   return holds_up;
 }
 
-// Returns whether the relay wants partitions of this route. A gate closes as soon as it admits a probe, but the probe
-// still needs a partition in which to find its event.
-bool WriteOnce::Shared::wants_partitions_of(std::size_t route, Timestamp now) const {
-  return options.gates.empty() || is_probe_waiting_[route] || options.gates[route]->may_deliver(now);
-}
-
-// Returns whether to renew a lease that is still certainly valid. That is so at once if the relay has begun or ceased
-// to want a route, or has yet to load delivery records. Otherwise it renews at short intervals, to notice relays that
-// come and go, unless it is "steady": not busy, and for each route either holding all partitions or unable to deliver
-// yet.
-bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
-  bool is_steady = !is_claiming_often(now);
-  for (std::size_t route = 0; route < lease.routes(); ++route) {
-    const bool wanted = lease.share(route).wanted;
-    if (wanted != wants_partitions_of(route, now)) return true;
-    is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
-  }
-  return must_load_records_ ||
-         (!is_steady && !is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8)));
-}
-
 // Gives up the partitions if the relay must claim rows and is idle, and returns whether both hold. A conflicting relay
 // (one that takes the same events but ignores the lease) waits at its start for this one, so while the lease may still
 // run, the list of relays is checked every kLeaseCheckInterval.
@@ -88,7 +54,7 @@ bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now)
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
   if ((has_conflicting_relay_ || is_awaited) && !is_recent(conflict_checked_at_, now, kLeaseCheckInterval))
     check_for_conflicting_relay(store, now);
-  const bool yields = must_claim_rows() && is_all_work_in_rows();
+  const bool yields = (always_holds ? has_conflicting_relay_ : must_claim_rows()) && is_all_work_in_rows();
   if (yields && leased_at_) resign(store);
   return yields;
 }
@@ -102,7 +68,8 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
                                                              Timestamp now) {
   is_probe_waiting_[route_of(request)] = request.probe;
   const bool yields = yield_partitions(store, now);
-  if (is_lease_certainly_valid(now) && !is_renewal_due(now)) return std::nullopt;
+  if (is_lease_certainly_valid(now) && !must_load_records_ && !is_renewal_due(now, is_claiming_often(now)))
+    return std::nullopt;
   // The delivery records are read after the lease's entry, because only a relay that changes that entry can add a
   // record.
   std::optional<PartitionLease::Holders> holders;
@@ -111,7 +78,7 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
     return !holders->others && is_all_work_in_rows() && write_once::record_names(store).empty();
   };
   try {
-    if (is_lease_certainly_valid(now) || !is_alone() || (is_claiming_often(now) && !yields)) {
+    if (is_lease_certainly_valid(now) || !is_alone() || ((always_holds || is_claiming_often(now)) && !yields)) {
       if (yields && holders && holders->others) return std::nullopt;  // They yield too, or have room for the work.
       claimed_last_without_lease_ = claimed_last_without_lease_ && holders && !holders->others;
       renew(store, store.now());
@@ -131,25 +98,15 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
 // flight. Newly gained partitions may have had another holder, so it then drops the list of new events and loads the
 // store's delivery records, whose events must not be sent again.
 void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
-  std::vector<PartitionLease::Demand> demands(lease.routes());
-  for (std::size_t route = 0; route < demands.size(); ++route) {
-    demands[route].wanted = wants_partitions_of(route, now);
-    demands[route].takes_unwanted_partitions = !demands[route].wanted && options.gates[route]->next_time(now) <= now;
-  }
+  std::vector busy(lease.routes(), Partitions{0});
   for (const auto& [id, flight] : active_work.in_flight_events)
-    if (flight.is_unclaimed() && !flight.is_partition_lost)
-      demands[flight.route].busy.bits |= flight.keys.partition().bits;
-  lease_renewed_at_.reset();
-  leased_at_ = now;
-  lease.renew_routes(store, demands);
+    if (flight.is_unclaimed() && !flight.is_partition_lost) busy[flight.route].bits |= flight.keys.partition().bits;
+  const bool is_needed = renew_lease(store, now, busy);
   mark_lost_unless_in_partitions(
       [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
   bool has_gained = false;
-  bool is_needed = false;
-  for (std::size_t route = 0; route < demands.size(); ++route) {
+  for (std::size_t route = 0; route < lease.routes(); ++route)
     has_gained = has_gained || lease.share(route).gained.bits != 0;
-    is_needed = is_needed || demands[route].wanted || lease.share(route).kept.bits != 0;
-  }
   if (has_gained) {
     must_load_records_ = true;
     last_replay_position_time_.reset();
@@ -185,10 +142,8 @@ void WriteOnce::Shared::release_down_route_partitions(IEventRepository& store) t
 }
 
 void WriteOnce::Shared::resign(IEventRepository& store) {
-  lease_renewed_at_.reset();
   mark_lost_unless_in_partitions([](std::size_t) { return Partitions{0}; });
-  lease.resign(store);
-  leased_at_.reset();
+  PartitionHolder::resign(store);
 }
 
 void WriteOnce::Shared::check_lease(IEventRepository& store, Timestamp now) {

@@ -2,21 +2,10 @@
 // The state that all connections of a write-once relay share. Such a relay delivers new events without claiming their
 // rows (connection.hpp); a "usual" claim is one that does update the rows.
 
-#include <mutex>
-
-#include "waybill/partition_lease.hpp"
-#include "waybill/write_once.hpp"
 #include "write_once/new_event_queue.hpp"
+#include "write_once/partition_holder.hpp"
 
 namespace waybill {
-namespace write_once {
-
-/// Returns whether `time` is less than `length` from now, on either side, because the clock may have been set.
-[[nodiscard]] inline bool is_recent(std::optional<Timestamp> time, Timestamp now, Duration length) {
-  return time && std::chrono::abs(now - *time) < length;
-}
-
-}  // namespace write_once
 
 /// Holds a write-once relay's partition lease, its queue of new events and its unfinished work, and decides when the
 /// lease is taken, renewed and given up.
@@ -28,12 +17,8 @@ namespace write_once {
 ///
 /// Lock `mutex` before using any member other than `options`. The mutex may be held while the store is read and while
 /// the lease is renewed, but never while event rows are written, so that workers can write in parallel.
-class WriteOnce::Shared {
+class WriteOnce::Shared final : public PartitionHolder {
  public:
-  /// How often a relay that is busy, or holds only some partitions, checks whether the holders of the partitions have
-  /// changed.
-  static constexpr Duration kLeaseCheckInterval = std::chrono::milliseconds{250};
-
   explicit Shared(WriteOnceOptions given);
 
   /// Returns the route of the lease whose partitions the request needs.
@@ -42,13 +27,13 @@ class WriteOnce::Shared {
   /// lease's metadata entry, and the caller's claim must check that the text is unchanged.
   ///
   /// The relay goes without a lease while events are rare or must_claim_rows() holds, unless another relay holds
-  /// partitions. It then claims as usual, which costs no more than taking a lease would, and lets an idle relay write
-  /// nothing.
+  /// partitions or `always_holds` is set. It then claims as usual, which costs no more than taking a lease would, and
+  /// lets an idle relay write nothing.
   [[nodiscard]] std::optional<std::string> maintain_lease(IEventRepository& store, const ClaimRequest& request,
                                                           Timestamp now);
   /// Takes or renews the lease. It marks as lost the events in flight whose partitions the relay has not held
   /// throughout, and loads the delivery records that other relays have left.
-  void renew(IEventRepository& store, Timestamp now);
+  void renew(IEventRepository& store, Timestamp now) override;
   /// Gives up the partitions if must_claim_rows() holds and no event is unwritten or in flight without a claim. Returns
   /// whether both conditions hold.
   bool yield_partitions(IEventRepository& store, Timestamp now);
@@ -56,7 +41,7 @@ class WriteOnce::Shared {
   /// Gives up at once the partitions of routes whose destination is down. It keeps them while a probe, which is a
   /// single delivery that tests the destination, is due or is still looking for its event.
   void release_down_route_partitions(IEventRepository& store);
-  void resign(IEventRepository& store);
+  void resign(IEventRepository& store) override;
   /// Unless the lease is certain to hold, reads it and marks as lost the events in partitions that other relays have
   /// taken.
   void check_lease(IEventRepository& store, Timestamp now);
@@ -76,9 +61,6 @@ class WriteOnce::Shared {
   /// work from relays that could do it.
   [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || would_hold_up_other_relays(); }
 
-  const WriteOnceOptions options;
-  std::mutex mutex;
-  PartitionLease lease;
   write_once::UnrecordedWork active_work;
   write_once::NewEventQueue queue;
   /// How often the relay has gained partitions that a crashed relay may have held.
@@ -88,20 +70,12 @@ class WriteOnce::Shared {
   std::function<bool(IEventRepository&)> finds_conflicting_relay{};  ///< See WriteOnce::yield_to().
 
  private:
-  [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
   [[nodiscard]] bool is_claiming_often(Timestamp now) const;
   [[nodiscard]] bool is_all_work_in_rows() const;
   [[nodiscard]] bool would_hold_up_other_relays() const;
-  [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
-  [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
   void mark_lost_unless_in_partitions(const std::function<Partitions(std::size_t route)>& partitions_of);
 
-  std::optional<Timestamp> lease_renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
-  /// When the lease was last taken or renewed; empty after resign(). Other relays may wait for this one until a lease's
-  /// length after this.
-  std::optional<Timestamp> leased_at_;
-  std::vector<bool> is_probe_waiting_;  ///< For each route, whether a probe waits for an event.
   std::vector<bool> is_in_trouble_;  ///< For each route, whether yield_partitions() last found it left to other relays.
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;

@@ -1,0 +1,93 @@
+// Takes, renews and gives up a relay's lease on partitions. The leases of all relays of a group are kept in one
+// metadata entry ("note"), with a set of partitions for each relay and route. A route's Gate is its flow control: it
+// knows whether the destination is paused or down, and lets a single event through as a "probe" to test one that is
+// down.
+
+#include "write_once/partition_holder.hpp"
+
+#include <algorithm>
+#include <bit>
+
+namespace waybill {
+namespace {
+
+std::vector<int> held_counts(const PartitionLease& lease) {
+  std::vector<int> all;
+  for (std::size_t route = 0; route < lease.routes(); ++route) all.push_back(std::popcount(lease.held(route).bits));
+  return all;
+}
+
+}  // namespace
+
+using write_once::is_recent;
+
+PartitionHolder::PartitionHolder(WriteOnceOptions given)
+    : options(std::move(given)),
+      lease(options.group, options.owner, options.lease, std::max<std::size_t>(options.gates.size(), 1),
+            options.stopwatch),
+      is_probe_waiting_(lease.routes()) {}
+
+// Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
+// lease's length, and heartbeats come after a third.
+bool PartitionHolder::is_lease_certainly_valid(Timestamp now) const {
+  return is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
+}
+
+// Returns whether the relay wants partitions of this route. A gate closes as soon as it admits a probe, but the probe
+// still needs a partition in which to find its event.
+bool PartitionHolder::wants_partitions_of(std::size_t route, Timestamp now) const {
+  return options.gates.empty() || is_probe_waiting_[route] || options.gates[route]->may_deliver(now);
+}
+
+// Returns whether to renew a lease that is still certainly valid. That is so at once if the relay has begun or ceased
+// to want a route. Otherwise it renews at short intervals, to notice relays that
+// come and go, unless it is "steady": not busy, and for each route either holding all partitions or unable to deliver
+// yet.
+bool PartitionHolder::is_renewal_due(Timestamp now, bool is_busy) const {
+  bool is_steady = !is_busy && !always_holds;
+  for (std::size_t route = 0; route < lease.routes(); ++route) {
+    const bool wanted = lease.share(route).wanted;
+    if (wanted != wants_partitions_of(route, now)) return true;
+    is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
+  }
+  return !is_steady && !is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8));
+}
+
+void PartitionHolder::keep_lease(IEventRepository& store, Timestamp now) {
+  if (!is_lease_certainly_valid(now) || is_renewal_due(now, false)) renew(store, now);
+}
+
+// Even in trouble, a relay takes the partitions that nobody wants, if its gate admits a claim now.
+bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::span<const Partitions> busy) {
+  std::vector<PartitionLease::Demand> demands;
+  for (std::size_t route = 0; route < lease.routes(); ++route) {
+    const bool wanted = wants_partitions_of(route, now);
+    demands.push_back(
+        {wanted, busy.empty() ? Partitions{0} : busy[route], !wanted && options.gates[route]->next_time(now) <= now});
+  }
+  const std::vector<int> before = held_counts(lease);
+  lease_renewed_at_.reset();
+  leased_at_ = now;
+  lease.renew_routes(store, demands);
+  if (const std::vector<int> after = held_counts(lease); always_holds && options.log && after != before) {
+    const auto [fewest, most] = std::minmax_element(after.begin(), after.end());
+    options.log(LogLevel::info, "holds " + (*fewest == *most ? "" : std::to_string(*fewest) + " to ") +
+                                    std::to_string(*most) + " of " + std::to_string(Partitions::kCount) +
+                                    " partitions");
+  }
+  for (std::size_t route = 0; route < demands.size(); ++route)
+    if (demands[route].wanted || lease.share(route).kept.bits != 0) return true;
+  return false;
+}
+
+void PartitionHolder::renew(IEventRepository& store, Timestamp now) {
+  if (renew_lease(store, now, {})) lease_renewed_at_ = now;
+}
+
+void PartitionHolder::resign(IEventRepository& store) {
+  lease_renewed_at_.reset();
+  lease.resign(store);
+  leased_at_.reset();
+}
+
+}  // namespace waybill
