@@ -105,6 +105,7 @@ if(WAYBILL_WITH_HTTP)
     src/http/http_outcome.cpp
     src/http/http_poller.cpp
     src/http/http_sender.cpp
+    src/http/http_transfer.cpp
     src/http/http_transport.cpp
     src/http/own_headers.cpp
     src/http/receive.cpp

@@ -1,0 +1,286 @@
+#include "http/http_transfer.hpp"
+
+#include <netdb.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <filesystem>
+#include <stdexcept>
+#include <system_error>
+#include <utility>
+
+#include "http/answer_text.hpp"
+#include "http/client_options.hpp"
+#include "http/curl_errors.hpp"
+#include "http/html_text.hpp"
+#include "http/shown_headers.hpp"
+#include "waybill/detail/error_marks.hpp"
+#include "waybill/redaction.hpp"
+
+namespace waybill::transports {
+
+Transfer::Transfer(const HttpOptions& options, const std::vector<std::string>& secrets, OnEnd on_end)
+    : options_(options), secrets_(secrets), on_end_(std::move(on_end)), easy_(curl_easy_init()) {
+  if (easy_ == nullptr) throw std::runtime_error("libcurl gives no handle");
+  set_up();
+}
+
+void Transfer::put_off_directory_of_authorities() {
+  constexpr long kKeptSeconds = 3600;
+  const char* file = nullptr;
+  curl_easy_getinfo(easy_, CURLINFO_CAINFO, &file);
+  curl_easy_getinfo(easy_, CURLINFO_CAPATH, &directory_);
+  std::error_code none;
+  if (!options_.ca_file.empty() || file == nullptr || !std::filesystem::exists(file, none)) directory_ = nullptr;
+  if (directory_ != nullptr) set(CURLOPT_CAPATH, nullptr);
+  curl_easy_setopt(easy_, CURLOPT_CA_CACHE_TIMEOUT, kKeptSeconds);  // Not every TLS library has the option.
+}
+
+bool Transfer::prepare_with_directory(CURLcode code) {
+  if (code != CURLE_PEER_FAILED_VERIFICATION || directory_ == nullptr || !limit_to_time_left()) return false;
+  return curl_easy_setopt(easy_, CURLOPT_CAPATH, std::exchange(directory_, nullptr)) == CURLE_OK;
+}
+
+void Transfer::prepare(std::size_t tag, Request request, std::chrono::milliseconds timeout) {
+  tag_ = tag;
+  head_.clear();
+  refusal_.clear();
+  has_socket_ = is_connected_ = false;
+  received_ = 0;
+  request_ = std::move(request);
+  if (options_.debug) show_request();
+  link_headers();
+  if (request_.aws_signer) {
+    set(CURLOPT_PATH_AS_IS, 0L);  // libcurl 8.14 refuses to sign with it.
+    set_text(CURLOPT_AWS_SIGV4, "aws:amz:" + request_.aws_signer->scope);
+    set_text(CURLOPT_USERNAME, request_.aws_signer->key_id);
+    set_text(CURLOPT_PASSWORD, request_.aws_signer->secret);
+  }
+  set(CURLOPT_URL, request_.url.c_str());
+  set(CURLOPT_HTTPHEADER, headers_.data());
+  set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.sent_body().size()));
+  set(CURLOPT_POSTFIELDS, request_.sent_body().data());
+  timeout_ = timeout;
+  set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
+  begun_ = std::chrono::steady_clock::now();
+  if (std::exchange(fresh_, false)) set(CURLOPT_FRESH_CONNECT, 0L);
+}
+
+bool Transfer::prepare_again(CURLcode code) {
+  if (fresh_ || (code != CURLE_SEND_ERROR && code != CURLE_RECV_ERROR && code != CURLE_GOT_NOTHING)) return false;
+  long connects = 0;
+  long status = 0;
+  curl_easy_getinfo(easy_, CURLINFO_NUM_CONNECTS, &connects);
+  curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &status);
+  if (connects != 0 || status != 0 || !limit_to_time_left()) return false;
+  fresh_ = true;
+  is_connected_ = false;
+  set(CURLOPT_FRESH_CONNECT, 1L);
+  return true;
+}
+
+Ended Transfer::ended(CURLcode code) {
+  Ended ended;
+  ended.tag = tag_;
+  curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &ended.status);
+  // A body beyond the limit does not change what the status said.
+  const bool cut = code == CURLE_WRITE_ERROR && received_ > options_.response_limit;
+  if (code != CURLE_OK && (!cut || ended.status < 200)) {
+    describe(code, ended);
+    return ended;
+  }
+  if (request_.wants_body)
+    ended.body = head_;
+  else if (!head_.empty())
+    ended.reason = shown_body();
+  ended.retry_after = header("Retry-After");
+  if (ended.status < 200 || ended.status > 299) ended.location = masked(header("Location"), false);
+  return ended;
+}
+
+void Transfer::show_answer(const Ended& ended) const {
+  if (!options_.debug) return;
+  const auto took = std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - begun_);
+  std::string line = "response " + std::to_string(number_) + " after " + format_duration(took) + ": ";
+  if (ended.kind != Ended::Kind::answered) return options_.debug(line + "none: " + ended.reason);
+  line += "HTTP " + std::to_string(ended.status);
+  for (curl_header* one = nullptr; (one = curl_easy_nextheader(easy_, CURLH_HEADER, -1, one)) != nullptr;)
+    line += shown_header(std::string{one->name} + ": " + masked(one->value, false));
+  line += " | " + std::to_string(received_) + " bytes";
+  if (!head_.empty()) line += ": " + ended.reason;
+  options_.debug(line);
+}
+
+bool Transfer::limit_to_time_left() {
+  const auto left = std::chrono::floor<std::chrono::milliseconds>(begun_ + timeout_ - std::chrono::steady_clock::now());
+  if (left.count() > 0) set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
+  return left.count() > 0;
+}
+
+void Transfer::show_request() {
+  static std::atomic<unsigned> requests{0};  // of all workers: their lines come mixed
+  number_ = ++requests;
+  const std::string target = options_.target.redacted();
+  const std::string& url = target.find("***") == std::string::npos ? request_.url : target;
+  std::string line = "request " + std::to_string(number_) + ": " + options_.method + " " + url.substr(0, url.find('?'));
+  if (!options_.query.empty()) line += "?***";
+  for (std::size_t at = 0; at < request_.headers.size(); ++at) line += shown_header(request_.headers[at], is_own(at));
+  if (!options_.target.user.empty()) line += shown_header("Authorization");
+  options_.debug(line + " | " + std::to_string(request_.sent_body().size()) + " bytes");
+}
+
+std::string Transfer::shown_body() const {
+  const bool is_cut = received_ > head_.size();
+  const std::string text = answer_in_utf8(head_, header("Content-Type"), is_cut);
+  return masked(is_html(text) ? words_of_html(text) : text, is_cut);
+}
+
+bool Transfer::is_own(std::size_t header) const { return header + request_.own_headers >= request_.headers.size(); }
+
+void Transfer::set_text(CURLoption option, const std::string& value) {
+  if (!value.empty()) set(option, value.c_str());
+}
+
+void Transfer::link_headers() {
+  headers_.resize(request_.headers.size() + 1);
+  for (std::size_t at = 0; at < request_.headers.size(); ++at)
+    headers_[at] = {request_.headers[at].data(), &headers_[at + 1]};
+  headers_.back() = {no_expect_.data(), nullptr};
+  // libcurl 7.88 would sign that last header, which is never sent.
+  if (request_.aws_signer && !request_.headers.empty()) headers_[request_.headers.size() - 1].next = nullptr;
+}
+
+void Transfer::set_up() {
+  set(CURLOPT_PRIVATE, static_cast<Listener*>(this));
+  set(CURLOPT_NOSIGNAL, 1L);
+  set(CURLOPT_QUICK_EXIT, 1L);  // else a name server that does not answer holds us for longer than any time-out
+  set(CURLOPT_PROTOCOLS_STR, "http,https");
+  set(CURLOPT_FOLLOWLOCATION, 0L);
+  set(CURLOPT_PATH_AS_IS, 1L);
+  set(CURLOPT_POST, 1L);
+  set(CURLOPT_CUSTOMREQUEST, options_.method.c_str());
+  // All speak it. Over HTTP/2, libcurl 7.88 takes a receiver that answers before it has read the event for a failure.
+  set(CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
+  set(CURLOPT_USERAGENT, "waybill");
+  set(CURLOPT_CONNECTTIMEOUT_MS,
+      static_cast<long>(std::chrono::ceil<std::chrono::milliseconds>(options_.connect_timeout).count()));
+  set(CURLOPT_TCP_KEEPALIVE, 1L);
+  set(CURLOPT_ERRORBUFFER, error_.data());
+  set(CURLOPT_WRITEFUNCTION, &Transfer::take_body);
+  set(CURLOPT_WRITEDATA, this);
+  set(CURLOPT_PREREQFUNCTION, &Transfer::note_connection);
+  set(CURLOPT_PREREQDATA, this);
+  set(CURLOPT_SSL_VERIFYPEER, options_.verify ? 1L : 0L);
+  set(CURLOPT_SSL_VERIFYHOST, options_.verify ? 2L : 0L);
+  set_text(CURLOPT_CAINFO, options_.ca_file);
+  if (!options_.ca_file.empty()) set(CURLOPT_CAPATH, nullptr);  // else the system's authorities are trusted as well
+  set_text(CURLOPT_SSLCERT, options_.client_cert_file);
+  set_text(CURLOPT_SSLKEY, options_.client_key_file);
+  set_text(CURLOPT_PROXY, options_.proxy);
+  if (!options_.proxy.empty()) set(CURLOPT_NOPROXY, "");  // Otherwise the variable no_proxy overrides the option.
+  set_text(CURLOPT_USERNAME, options_.target.user);
+  if (options_.target.password) set_text(CURLOPT_PASSWORD, *options_.target.password);
+  if (!options_.refuse_address) return;
+  set(CURLOPT_PROXY, "");  // not even the environment's: it would choose the address, and with the relay's login
+  set(CURLOPT_OPENSOCKETFUNCTION, &Transfer::open_socket);
+  set(CURLOPT_OPENSOCKETDATA, this);
+}
+
+curl_socket_t Transfer::open_socket(void* self, curlsocktype, curl_sockaddr* to) noexcept {
+  Transfer& transfer = *static_cast<Transfer*>(self);
+  std::array<char, NI_MAXHOST> digits{};  // stays empty, which is refused, for what is no IP address
+  if (to->family == AF_INET || to->family == AF_INET6)
+    ::getnameinfo(&to->addr, to->addrlen, digits.data(), NI_MAXHOST, nullptr, 0, NI_NUMERICHOST);
+  if (transfer.refuses(digits.data())) return CURL_SOCKET_BAD;
+  transfer.has_socket_ = true;
+  return ::socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
+}
+
+int Transfer::note_connection(void* self, char* address, char*, int, int) noexcept {
+  Transfer& transfer = *static_cast<Transfer*>(self);
+  if (transfer.options_.refuse_address && !transfer.has_socket_ && transfer.refuses(address))
+    return CURL_PREREQFUNC_ABORT;
+  transfer.is_connected_ = true;
+  return CURL_PREREQFUNC_OK;
+}
+
+bool Transfer::refuses(std::string_view address) noexcept try {
+  std::string why = options_.refuse_address(address.substr(0, address.find('%')));
+  if (why.empty()) return false;
+  if (refusal_.empty()) refusal_ = std::move(why);
+  return true;
+} catch (...) {  // nothing may be thrown through libcurl
+  return true;
+}
+
+std::size_t Transfer::take_body(char* bytes, std::size_t, std::size_t count, void* self) {
+  Transfer& transfer = *static_cast<Transfer*>(self);
+  const std::size_t limit = transfer.options_.response_limit;
+  const bool is_page = is_html(transfer.head_.empty() ? std::string_view{bytes, count} : transfer.head_);
+  const std::size_t most = transfer.request_.wants_body ? limit : std::min(is_page ? kHeadOfPage : kHead, limit);
+  transfer.head_.append(bytes, std::min(count, most - std::min(most, transfer.head_.size())));
+  transfer.received_ += count;
+  return transfer.received_ <= limit ? count : 0;
+}
+
+std::string Transfer::masked(std::string_view text, bool is_cut) const {
+  if (text.empty()) return {};
+  MaskedAnswer answer(text, is_cut);
+  answer.hide_body(request_.body);
+  for (const std::string& secret : secrets_) answer.hide_secret(secret);
+  for (std::size_t at = 0; at < request_.headers.size(); ++at) {
+    const std::string& line = request_.headers[at];
+    const std::size_t colon = line.find(':');
+    // A reason may name a producer's header, as the store has both; the log is read by others.
+    if (colon != std::string::npos && (is_own(at) || (options_.debug && !is_harmless_header(line.substr(0, colon)))))
+      answer.hide_secret(std::string_view{line}.substr(colon + 1));
+  }
+  return answer.shown();
+}
+
+std::string Transfer::header(const char* name) const {
+  curl_header* found = nullptr;
+  return curl_easy_header(easy_, name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK ? found->value : std::string{};
+}
+
+void Transfer::describe_timeout(const std::string& text, Ended& ended) const {
+  ended.kind = is_connected_ ? Ended::Kind::silent : Ended::Kind::away;
+  ended.reason = is_connected_ ? std::string{error_marks::kNoWholeAnswer} + " within " + format_duration(timeout_)
+                               : std::string{error_marks::kNoConnection} + " in time: " + text;
+}
+
+void Transfer::describe(CURLcode code, Ended& ended) const {
+  if (!refusal_.empty() && !has_socket_) {
+    ended.kind = Ended::Kind::away;
+    ended.reason = refusal_;
+    return;
+  }
+  const std::string text = error_.front() == '\0' ? curl_easy_strerror(code) : without_secrets(error_.data());
+  if (code == CURLE_OPERATION_TIMEDOUT) {
+    describe_timeout(text, ended);
+    return;
+  }
+  if (text.starts_with("Unsupported proxy")) {  // goes on with the proxy as it was written, password and all
+    ended.kind = Ended::Kind::away;
+    ended.reason = text.substr(0, text.find('\'')) + "'***'; in http_proxy, https_proxy or all_proxy " + kProxyForm;
+    return;
+  }
+  long proxy_status = 0;
+  long system_error = 0;
+  curl_easy_getinfo(easy_, CURLINFO_HTTP_CONNECTCODE, &proxy_status);
+  curl_easy_getinfo(easy_, CURLINFO_OS_ERRNO, &system_error);
+  const auto* known =
+      std::find_if(kCurlErrors.begin(), kCurlErrors.end(), [&](const auto& one) { return one.code == code; });
+  ended.kind = known == kCurlErrors.end() ? Ended::Kind::silent : known->kind;
+  ended.reason = known == kCurlErrors.end() ? text : std::string(known->what) + " (" + text + ")";
+  if (proxy_status >= 300) {
+    ended.kind = Ended::Kind::away;
+    ended.reason = std::string{error_marks::kProxyRefuses} + ": HTTP " + std::to_string(proxy_status);
+  } else if (code == CURLE_COULDNT_CONNECT && system_error == ECONNREFUSED) {
+    ended.reason = "refused: " + text;
+  }
+}
+
+}  // namespace waybill::transports
