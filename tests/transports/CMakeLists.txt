@@ -31,6 +31,7 @@ if(WAYBILL_WITH_HTTP)
   target_sources(waybill_transports_tests PRIVATE
     confined_test.cpp
     http_connect_test.cpp
+    http_connection_test.cpp
     http_outcome_test.cpp
     http_secrets_test.cpp
     http_server.cpp

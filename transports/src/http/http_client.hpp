@@ -1,5 +1,5 @@
 #pragma once
-// Several HTTP requests at once, over connections that are kept (libcurl multi).
+// Several HTTP requests at once, over connections that are kept for a minute or until a failure (libcurl multi).
 
 #include <chrono>
 #include <cstddef>

@@ -67,6 +67,10 @@ std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now)
   return std::chrono::seconds{std::clamp<std::int64_t>(ahead, 0, kMostSeconds)};
 }
 
+bool is_success(long status, const HttpOptions& options) noexcept {
+  return meaning_of(status, options).kind == Kind::delivered;
+}
+
 bool may_refuse_encoding(const Ended& ended) {
   constexpr std::array<long, 7> kOfOtherTrouble{407, 408, kGone, kTooMany, 502, kBusy, 504};
   return ended.kind == Ended::Kind::answered && ended.status >= 400 && ended.retry_after.empty() &&

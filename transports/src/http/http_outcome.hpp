@@ -38,6 +38,9 @@ struct Verdict {
   Outcome outcome{};
 };
 
+/// Returns whether an answer with this status delivers its events.
+[[nodiscard]] bool is_success(long status, const HttpOptions& options) noexcept;
+
 /// By the table of statuses and what the options say otherwise.
 [[nodiscard]] Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now);
 

@@ -20,6 +20,14 @@
 #include "waybill/redaction.hpp"
 
 namespace waybill::transports {
+namespace {
+
+/// A busy connection would otherwise never follow its name to another address, nor reach a balancer's new backends.
+constexpr long kConnectionLifeSeconds = 60;
+/// libcurl ignores a record's own lifetime, and would keep the old address for another minute.
+constexpr long kAddressKeptSeconds = 5;
+
+}  // namespace
 
 Transfer::Transfer(const HttpOptions& options, const std::vector<std::string>& secrets, OnEnd on_end)
     : options_(options), secrets_(secrets), on_end_(std::move(on_end)), easy_(curl_easy_init()) {
@@ -62,6 +70,7 @@ void Transfer::prepare(std::size_t tag, Request request, std::chrono::millisecon
   set(CURLOPT_HTTPHEADER, headers_.data());
   set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.sent_body().size()));
   set(CURLOPT_POSTFIELDS, request_.sent_body().data());
+  set(CURLOPT_FORBID_REUSE, 0L);
   timeout_ = timeout;
   set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
   begun_ = std::chrono::steady_clock::now();
@@ -71,10 +80,8 @@ void Transfer::prepare(std::size_t tag, Request request, std::chrono::millisecon
 bool Transfer::prepare_again(CURLcode code) {
   if (fresh_ || (code != CURLE_SEND_ERROR && code != CURLE_RECV_ERROR && code != CURLE_GOT_NOTHING)) return false;
   long connects = 0;
-  long status = 0;
   curl_easy_getinfo(easy_, CURLINFO_NUM_CONNECTS, &connects);
-  curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &status);
-  if (connects != 0 || status != 0 || !limit_to_time_left()) return false;
+  if (connects != 0 || status() != 0 || !limit_to_time_left()) return false;
   fresh_ = true;
   is_connected_ = false;
   set(CURLOPT_FRESH_CONNECT, 1L);
@@ -84,7 +91,7 @@ bool Transfer::prepare_again(CURLcode code) {
 Ended Transfer::ended(CURLcode code) {
   Ended ended;
   ended.tag = tag_;
-  curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &ended.status);
+  ended.status = status();
   // A body beyond the limit does not change what the status said.
   const bool cut = code == CURLE_WRITE_ERROR && received_ > options_.response_limit;
   if (code != CURLE_OK && (!cut || ended.status < 200)) {
@@ -167,6 +174,10 @@ void Transfer::set_up() {
   set(CURLOPT_CONNECTTIMEOUT_MS,
       static_cast<long>(std::chrono::ceil<std::chrono::milliseconds>(options_.connect_timeout).count()));
   set(CURLOPT_TCP_KEEPALIVE, 1L);
+  set(CURLOPT_MAXLIFETIME_CONN, kConnectionLifeSeconds);
+  set(CURLOPT_DNS_CACHE_TIMEOUT, kAddressKeptSeconds);
+  set(CURLOPT_HEADERFUNCTION, &Transfer::take_header);
+  set(CURLOPT_HEADERDATA, this);
   set(CURLOPT_ERRORBUFFER, error_.data());
   set(CURLOPT_WRITEFUNCTION, &Transfer::take_body);
   set(CURLOPT_WRITEDATA, this);
@@ -213,6 +224,24 @@ bool Transfer::refuses(std::string_view address) noexcept try {
   return true;
 } catch (...) {  // nothing may be thrown through libcurl
   return true;
+}
+
+std::size_t Transfer::take_header(char* bytes, std::size_t, std::size_t count, void* self) noexcept {
+  Transfer& transfer = *static_cast<Transfer*>(self);
+  const std::string_view line{bytes, count};
+  // A proxy's answer to CONNECT and interim answers, such as 100, come here too.
+  if ((line != "\r\n" && line != "\n") || !transfer.is_connected_ || transfer.status() < 200) return count;
+  // A balancer may choose a backend for each connection, and a sick backend can answer with any status. So a failure
+  // ends the connection, and the next try may reach another one. With HTTP/1.1, no other request is on it. libcurl
+  // reads this option when the transfer ends, and itself closes a connection that timed out or broke.
+  if (!is_success(transfer.status(), transfer.options_)) curl_easy_setopt(transfer.easy_, CURLOPT_FORBID_REUSE, 1L);
+  return count;
+}
+
+long Transfer::status() const noexcept {
+  long status = 0;
+  curl_easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &status);
+  return status;
 }
 
 std::size_t Transfer::take_body(char* bytes, std::size_t, std::size_t count, void* self) {

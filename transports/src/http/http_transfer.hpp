@@ -80,6 +80,10 @@ class Transfer final : public HttpPoller::Listener {
 
   bool refuses(std::string_view address) noexcept;
 
+  /// Acts on the empty line that ends the headers of the final answer.
+  static std::size_t take_header(char* bytes, std::size_t, std::size_t count, void* self) noexcept;
+  [[nodiscard]] long status() const noexcept;
+
   static std::size_t take_body(char* bytes, std::size_t, std::size_t count, void* self);
 
   /// Neither payload nor secret may get into a reason, not even by way of the destination.
