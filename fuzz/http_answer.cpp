@@ -1,5 +1,5 @@
 // An answer to a webhook, as libcurl hands it over. The input is its status, Retry-After, Location, Content-Type and
-// body, one a line.
+// body, one a line. The line of the Location also serves as its Date.
 
 #include <algorithm>
 #include <charconv>
@@ -21,6 +21,7 @@ transports::Ended read_answer(std::string_view input) {
   answer.status = std::clamp(answer.status, 0L, 999L);  // three digits: libcurl takes no others
   answer.retry_after = take_line(input);
   answer.location = take_line(input);
+  answer.date = answer.location;
   const std::string_view type = take_line(input);
   const bool is_cut = input.size() % 2 == 1;
   const std::string body = transports::answer_in_utf8(input.substr(0, transports::kHeadOfPage), type, is_cut);
@@ -41,7 +42,7 @@ bool is_one_line(std::string_view text) {
 
 void check(std::string_view input) {
   const transports::Ended answer = read_answer(input);
-  const auto wish = transports::parse_retry_after(answer.retry_after, kNow);
+  const auto wish = transports::parse_retry_after(answer.retry_after, answer.date, kNow);
   must(!wish || *wish >= Duration{0}, "a destination's wish lies ahead");
 
   const HttpOptions options;

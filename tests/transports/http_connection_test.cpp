@@ -46,5 +46,33 @@ TEST_CASE("http: a busy connection is replaced after a minute") {
   }
 }
 
+TEST_CASE("http: the status and the headers decide, although the body hangs or breaks") {
+  const std::string options = GENERATE("timeout=20s", "timeout=20s&mode=batch");
+  const auto then = GENERATE(HttpReply::Then::close, HttpReply::Then::hang);
+  const auto begun = std::chrono::steady_clock::now();
+  const Outcome taken = meet({"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", then}, options);
+  CHECK((taken.kind == Kind::delivered && taken.reason == "HTTP 200: half"));
+  const Outcome refused = meet({"HTTP/1.1 429 No\r\nRetry-After: 7\r\nContent-Length: 9\r\n\r\n", then}, options);
+  CHECK((refused.never_counts && refused.retry_after == Duration{7s}));
+  CHECK(std::chrono::steady_clock::now() - begun < 20s);
+}
+
+TEST_CASE("http: a 200 that breaks off before the event was sent delivers nothing") {
+  const DeadAddress address;
+  REQUIRE(::listen(address.socket(), 1) == 0);
+  std::thread receiver([&] {
+    const int connection = ::accept(address.socket(), nullptr, nullptr);
+    const std::string_view answer = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n";
+    ::send(connection, answer.data(), answer.size(), MSG_NOSIGNAL);
+    std::this_thread::sleep_for(1500ms);  // It reads nothing, for longer than a body is waited for.
+    ::close(connection);
+  });
+  std::vector<Event> events = sample_events(1);
+  events[0].event_payload = '"' + std::string(32U << 20, 'x') + '"';  // more than the sockets' buffers take
+  const Outcome outcome = open_http(address.url())->deliver(events, kBudget).front();
+  receiver.join();
+  CHECK(outcome.kind == Kind::unavailable);
+}
+
 }  // namespace
 }  // namespace waybill::test

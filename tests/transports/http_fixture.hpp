@@ -51,6 +51,8 @@ class DeadAddress {
   DeadAddress& operator=(const DeadAddress&) = delete;
 
   [[nodiscard]] std::string url() const { return "http://127.0.0.1:" + std::to_string(port_) + "/"; }
+  /// A test may listen on it after all.
+  [[nodiscard]] int socket() const noexcept { return socket_; }
 
  private:
   int socket_;

@@ -76,12 +76,11 @@ TEST_CASE("http: what a status says of an event that goes alone") {
   CHECK(meet(http_reply(404), "wait_on=404").kind == Kind::unavailable);
 }
 
-TEST_CASE("http: only a whole answer with a status from 200 to 299 delivers") {
+TEST_CASE("http: only a final status from 200 to 299 delivers") {
   CHECK(meet(http_reply(299)).kind == Kind::delivered);
   CHECK(meet(http_reply(300)).kind != Kind::delivered);
   CHECK(meet(http_reply(600)).kind != Kind::delivered);
-  for (const char* begun : {"HTTP/1.1 100 Continue\r\n\r\n", "HTTP/1.1 199 Soon\r\n\r\n", "OK\r\n",
-                            "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"}) {
+  for (const char* begun : {"HTTP/1.1 100 Continue\r\n\r\n", "HTTP/1.1 199 Soon\r\n\r\n", "OK\r\n"}) {
     INFO(begun);
     CHECK(meet({begun, HttpReply::Then::close}).kind != Kind::delivered);
   }
@@ -122,6 +121,15 @@ TEST_CASE("http: Retry-After counts as seconds and as date, up to a limit") {
   for (const char* nonsense : {"soon", "-5", "1.5"})
     CHECK_FALSE(meet(http_reply(503, {}, retry_after(nonsense))).retry_after);
   CHECK_FALSE(meet(http_reply(503)).retry_after);
+}
+
+TEST_CASE("http: a Retry-After date is read against the answer's own Date") {
+  for (const std::string day : {"Fri, 31 Dec 1999", "Thu, 31 Dec 2037"}) {
+    const std::string headers = retry_after(day + " 12:00:20 GMT") + "Date: " + day + " 12:00:00 GMT\r\n";
+    CHECK(meet(http_reply(503, {}, headers)).retry_after == Duration{20s});
+  }
+  const std::string undated = retry_after("Fri, 31 Dec 1999 12:00:20 GMT") + "Date: some day\r\n";
+  CHECK(meet(http_reply(503, {}, undated)).retry_after == Duration{0});
 }
 
 TEST_CASE("http: a 410 pauses the route, however many events there are") {
@@ -277,11 +285,9 @@ TEST_CASE("http: silence of a destination that answers nobody is an outage") {
       {{"", HttpReply::Then::hang}, "no whole answer within 1s"},
       {{"", HttpReply::Then::close}, "reset"},
       {{"", HttpReply::Then::reset}, "reset"},
-      {{"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc", HttpReply::Then::close}, "in the middle"},
       {{"HTTP/1.1 200 OK\r\nContent-Le", HttpReply::Then::hang}, "no whole answer"},
       {{"what?\r\n\r\n", HttpReply::Then::close}, "no HTTP"},
-      {{"HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n" + std::string(1000, 'x'), HttpReply::Then::keep, true},
-       "no whole answer"}};
+      {{"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n", HttpReply::Then::hang}, "no whole answer"}};
   for (const auto& [reply, reason] : cases) {
     INFO(reply.bytes);
     const bool is_silence = std::string_view{reason}.starts_with("no whole answer");

@@ -66,7 +66,7 @@ class HttpClient::Impl {
     if (!poller_) own_poller_ = (poller_ = std::make_shared<HttpPoller>()).get();
     if (!pool_) pool_ = poller_->pool({}, options_.concurrency);
     Transfer& transfer = free_transfer();
-    transfer.prepare(tag, std::move(request), timeout);
+    transfer.prepare(*pool_, tag, std::move(request), timeout);
     if (!pool_->add(transfer.easy())) throw std::runtime_error("libcurl does not take the request");
     free_.pop_back();
   }

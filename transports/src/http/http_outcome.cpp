@@ -49,9 +49,17 @@ StatusRange meaning_of(long status, const HttpOptions& options) {
                        [&](const StatusRange& range) { return status >= range.from && status <= range.to; });
 }
 
+/// Returns the seconds since 1970, or nullopt if the text is no date of HTTP.
+std::optional<std::int64_t> parse_date(std::string_view text) {
+  if (text.find_first_of(", ") == std::string_view::npos) return std::nullopt;
+  // On 32 bits, libcurl's time_t may be narrower than ours.
+  const auto at = static_cast<long>(curl_getdate(std::string(text).c_str(), nullptr));
+  return at == -1 ? std::nullopt : std::optional<std::int64_t>{at};
+}
+
 }  // namespace
 
-std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now) {
+std::optional<Duration> parse_retry_after(std::string_view value, std::string_view date, Timestamp now) {
   while (!value.empty() && value.back() == ' ') value.remove_suffix(1);
   if (value.empty()) return std::nullopt;
   constexpr long kMostSeconds = 10L * 365 * 24 * 3600;
@@ -59,11 +67,10 @@ std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now)
   const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), seconds);
   const bool all_digits = std::all_of(value.begin(), value.end(), [](char c) { return c >= '0' && c <= '9'; });
   if (all_digits) return std::chrono::seconds{error == std::errc{} ? std::min(seconds, kMostSeconds) : kMostSeconds};
-  if (value.find(',') == std::string_view::npos && value.find(' ') == std::string_view::npos) return std::nullopt;
-  // On 32 bits, libcurl's time_t may be narrower than ours.
-  const time_t at = static_cast<long>(curl_getdate(std::string(value).c_str(), nullptr));
-  if (at == -1) return std::nullopt;
-  const std::int64_t ahead = at - std::chrono::floor<std::chrono::seconds>(now).time_since_epoch().count();
+  const std::optional<std::int64_t> at = parse_date(value);
+  if (!at) return std::nullopt;
+  const std::int64_t ahead =
+      *at - parse_date(date).value_or(std::chrono::floor<std::chrono::seconds>(now).time_since_epoch().count());
   return std::chrono::seconds{std::clamp<std::int64_t>(ahead, 0, kMostSeconds)};
 }
 
@@ -87,7 +94,7 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
     outcome.reason += " to " + redact_url(ended.location) + ", which is not followed";
   if (!ended.reason.empty()) outcome.reason += ": " + ended.reason;
   if (outcome.kind == Kind::delivered || outcome.kind == Kind::rejected) return verdict;
-  outcome.retry_after = parse_retry_after(ended.retry_after, now);
+  outcome.retry_after = parse_retry_after(ended.retry_after, ended.date, now);
   if (outcome.retry_after) outcome.retry_after = std::min(*outcome.retry_after, options.retry_after_max);
   if (outcome.kind != Kind::unavailable) return verdict;
   outcome.overloaded = ended.status == kBusy || ended.status == kTooMany;

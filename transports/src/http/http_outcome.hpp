@@ -15,7 +15,7 @@ struct Ended {
   enum class Kind {
     answered,
     away,    ///< no connection, or none to trust
-    silent,  ///< connected, and no whole answer came
+    silent,  ///< connected, and too little of an answer came to judge by
   };
   std::size_t tag{0};  ///< as given to HttpClient::start()
   Kind kind{Kind::answered};
@@ -24,6 +24,7 @@ struct Ended {
   std::string retry_after{};  ///< answered; empty: none
   std::string location{};     ///< answered; empty: none
   std::string body{};         ///< See Request::wants_body.
+  std::string date{};         ///< The answer's Date, if it has that and a Retry-After.
 };
 
 struct Verdict {
@@ -48,9 +49,9 @@ struct Verdict {
 /// 400, 422 or 500, and the check of a signature with 401 or 403.
 [[nodiscard]] bool may_refuse_encoding(const Ended& ended);
 
-/// `Retry-After` of RFC 9110: whole seconds or a date, as the time from `now` on, at least 0; nullopt for anything
-/// else.
-[[nodiscard]] std::optional<Duration> parse_retry_after(std::string_view value, Timestamp now);
+/// `Retry-After` of RFC 9110: whole seconds or a date, as a wait of at least 0; nullopt for anything else. A date is
+/// by the receiver's clock, so the wait counts from the answer's own `date`, and only without one from `now`.
+[[nodiscard]] std::optional<Duration> parse_retry_after(std::string_view value, std::string_view date, Timestamp now);
 
 /// Says in the outcome whom a failure concerns. `is_alone`: the request had no other event.
 void name_endpoint(Verdict& verdict, const Ended& ended, EndpointFields fields, bool is_alone);

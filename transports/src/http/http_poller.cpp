@@ -56,14 +56,34 @@ bool HttpPoller::Pool::run_socket_action(curl_socket_t socket, int events) {
   curl_multi_socket_action(handle_, socket, events, &count);
   bool has_ended = false;
   while (const CURLMsg* message = curl_multi_info_read(handle_, &count)) {
-    char* listener = nullptr;
-    curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &listener);
-    const CURLcode code = message->data.result;
-    remove(message->easy_handle);
-    reinterpret_cast<Listener*>(listener)->on_end(code);
+    end(message->easy_handle, message->data.result);
     has_ended = true;
   }
   return has_ended;
+}
+
+void HttpPoller::Pool::remove(CURL* request) noexcept {
+  curl_multi_remove_handle(handle_, request);
+  deadlines_.erase(request);
+}
+
+void HttpPoller::Pool::end(CURL* request, CURLcode code) {
+  char* listener = nullptr;
+  curl_easy_getinfo(request, CURLINFO_PRIVATE, &listener);
+  remove(request);
+  reinterpret_cast<Listener*>(listener)->on_end(code);
+}
+
+Duration HttpPoller::Pool::end_overdue_requests() {
+  Duration wait = Duration::max();
+  std::vector<CURL*> overdue;
+  const Duration now = steady_time();
+  for (const auto& [request, at] : deadlines_) {
+    wait = std::min(wait, at - now);
+    if (at <= now) overdue.push_back(request);
+  }
+  for (CURL* const request : overdue) end(request, CURLE_OPERATION_TIMEDOUT);
+  return wait;
 }
 
 HttpPoller::HttpPoller() : wake_descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
@@ -113,6 +133,7 @@ void HttpPoller::poll(Duration wait) {
       pool->timer_due_at_.reset();  // It fires once. libcurl sets the next one while it acts.
       if (pool->run_socket_action(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
     }
+    wait = std::min(wait, pool->end_overdue_requests());
     if (pool->timer_due_at_) wait = std::min(wait, *pool->timer_due_at_ - steady_time());
   }
   const auto longest = std::chrono::ceil<std::chrono::milliseconds>(std::max(wait, Duration{0}));

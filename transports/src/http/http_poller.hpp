@@ -40,7 +40,10 @@ class HttpPoller final : public IPoller {
 
     [[nodiscard]] bool add(CURL* request) noexcept { return curl_multi_add_handle(handle_, request) == CURLM_OK; }
     /// It does no harm if the request is not in the pool.
-    void remove(CURL* request) noexcept { curl_multi_remove_handle(handle_, request); }
+    void remove(CURL* request) noexcept;
+    /// Lets a request time out at this steady time, unless it ends sooner. libcurl can't shorten the timeout of one
+    /// that is under way. It may be called from libcurl's callbacks.
+    void time_out_at(CURL* request, Duration at) { deadlines_.emplace(request, at); }
 
    private:
     friend class HttpPoller;
@@ -48,10 +51,14 @@ class HttpPoller final : public IPoller {
     static int on_timer(CURLM* handle, long milliseconds, void* self) noexcept;
     /// Returns whether a request has ended.
     bool run_socket_action(curl_socket_t socket, int events);
+    void end(CURL* request, CURLcode code);
+    /// Ends the requests whose deadline has passed. Returns how long poll() may then wait.
+    [[nodiscard]] Duration end_overdue_requests();
 
     HttpPoller& poller_;
     CURLM* handle_;
     std::optional<Duration> timer_due_at_;  ///< libcurl wants to be called at this steady time.
+    std::map<CURL*, Duration> deadlines_;   ///< See time_out_at().
   };
 
   /// Throws TransportError if the process has no descriptor left, and so does pool().

@@ -26,6 +26,8 @@ namespace {
 constexpr long kConnectionLifeSeconds = 60;
 /// libcurl ignores a record's own lifetime, and would keep the old address for another minute.
 constexpr long kAddressKeptSeconds = 5;
+/// How long a body that decides nothing is waited for. It gives the reason, and its end lets the connection be kept.
+constexpr Duration kWaitForBody = std::chrono::seconds{1};
 
 }  // namespace
 
@@ -51,11 +53,12 @@ bool Transfer::prepare_with_directory(CURLcode code) {
   return curl_easy_setopt(easy_, CURLOPT_CAPATH, std::exchange(directory_, nullptr)) == CURLE_OK;
 }
 
-void Transfer::prepare(std::size_t tag, Request request, std::chrono::milliseconds timeout) {
+void Transfer::prepare(HttpPoller::Pool& pool, std::size_t tag, Request request, std::chrono::milliseconds timeout) {
+  pool_ = &pool;
   tag_ = tag;
   head_.clear();
   refusal_.clear();
-  has_socket_ = is_connected_ = false;
+  has_socket_ = is_connected_ = has_headers_ = false;
   received_ = 0;
   request_ = std::move(request);
   if (options_.debug) show_request();
@@ -94,15 +97,16 @@ Ended Transfer::ended(CURLcode code) {
   ended.status = status();
   // A body beyond the limit does not change what the status said.
   const bool cut = code == CURLE_WRITE_ERROR && received_ > options_.response_limit;
-  if (code != CURLE_OK && (!cut || ended.status < 200)) {
+  if (code != CURLE_OK && !(cut && has_headers_) && !status_decides()) {
     describe(code, ended);
     return ended;
   }
   if (request_.wants_body)
     ended.body = head_;
   else if (!head_.empty())
-    ended.reason = shown_body();
+    ended.reason = shown_body(code != CURLE_OK);
   ended.retry_after = header("Retry-After");
+  if (!ended.retry_after.empty()) ended.date = header("Date");
   if (ended.status < 200 || ended.status > 299) ended.location = masked(header("Location"), false);
   return ended;
 }
@@ -138,8 +142,8 @@ void Transfer::show_request() {
   options_.debug(line + " | " + std::to_string(request_.sent_body().size()) + " bytes");
 }
 
-std::string Transfer::shown_body() const {
-  const bool is_cut = received_ > head_.size();
+std::string Transfer::shown_body(bool is_broken) const {
+  const bool is_cut = is_broken || received_ > head_.size();
   const std::string text = answer_in_utf8(head_, header("Content-Type"), is_cut);
   return masked(is_html(text) ? words_of_html(text) : text, is_cut);
 }
@@ -226,16 +230,28 @@ bool Transfer::refuses(std::string_view address) noexcept try {
   return true;
 }
 
-std::size_t Transfer::take_header(char* bytes, std::size_t, std::size_t count, void* self) noexcept {
+std::size_t Transfer::take_header(char* bytes, std::size_t, std::size_t count, void* self) noexcept try {
   Transfer& transfer = *static_cast<Transfer*>(self);
   const std::string_view line{bytes, count};
   // A proxy's answer to CONNECT and interim answers, such as 100, come here too.
   if ((line != "\r\n" && line != "\n") || !transfer.is_connected_ || transfer.status() < 200) return count;
+  transfer.has_headers_ = true;
+  if (transfer.status_decides()) transfer.pool_->time_out_at(transfer.easy_, steady_time() + kWaitForBody);
   // A balancer may choose a backend for each connection, and a sick backend can answer with any status. So a failure
   // ends the connection, and the next try may reach another one. With HTTP/1.1, no other request is on it. libcurl
   // reads this option when the transfer ends, and itself closes a connection that timed out or broke.
   if (!is_success(transfer.status(), transfer.options_)) curl_easy_setopt(transfer.easy_, CURLOPT_FORBID_REUSE, 1L);
   return count;
+} catch (const std::bad_alloc&) {
+  return 0;
+}
+
+bool Transfer::status_decides() const noexcept {
+  if (!has_headers_ || request_.wants_body) return false;
+  // A receiver may send its 200 before it reads. If the request then breaks off, it does not have the event.
+  curl_off_t sent = 0;
+  curl_easy_getinfo(easy_, CURLINFO_SIZE_UPLOAD_T, &sent);
+  return static_cast<std::size_t>(sent) >= request_.sent_body().size() || !is_success(status(), options_);
 }
 
 long Transfer::status() const noexcept {

@@ -39,7 +39,8 @@ class Transfer final : public HttpPoller::Listener {
   /// Returns true if the certificate was not trusted without that directory. The request is then ready to go again.
   [[nodiscard]] bool prepare_with_directory(CURLcode code);
 
-  void prepare(std::size_t tag, Request request, std::chrono::milliseconds timeout);
+  /// The caller then adds easy() to `pool`.
+  void prepare(HttpPoller::Pool& pool, std::size_t tag, Request request, std::chrono::milliseconds timeout);
 
   /// True when the request met only kept connections that the receiver had closed: it is then ready to go once more, on
   /// a new one. libcurl repeats such a request itself, but only five times, which 7.88 counts over a handle's life.
@@ -55,7 +56,7 @@ class Transfer final : public HttpPoller::Listener {
 
   void show_request();
 
-  [[nodiscard]] std::string shown_body() const;
+  [[nodiscard]] std::string shown_body(bool is_broken) const;
 
   [[nodiscard]] bool is_own(std::size_t header) const;
 
@@ -83,6 +84,8 @@ class Transfer final : public HttpPoller::Listener {
   /// Acts on the empty line that ends the headers of the final answer.
   static std::size_t take_header(char* bytes, std::size_t, std::size_t count, void* self) noexcept;
   [[nodiscard]] long status() const noexcept;
+  /// Returns whether the outcome is known, whatever becomes of the answer's body.
+  [[nodiscard]] bool status_decides() const noexcept;
 
   static std::size_t take_body(char* bytes, std::size_t, std::size_t count, void* self);
 
@@ -100,6 +103,7 @@ class Transfer final : public HttpPoller::Listener {
   OnEnd on_end_;
   CURL* easy_;
   const char* directory_{nullptr};  ///< The system's directory of authorities, while it is not used.
+  HttpPoller::Pool* pool_{nullptr};
   std::size_t tag_{0};
   unsigned number_{0};  ///< in the debug log
   Request request_;
@@ -113,6 +117,7 @@ class Transfer final : public HttpPoller::Listener {
   std::string refusal_;      ///< of the first address that was not allowed
   bool has_socket_{false};   ///< another one was
   bool is_connected_{false};
+  bool has_headers_{false};  ///< All those of the final answer have come.
   std::array<char, CURL_ERROR_SIZE> error_{};
 };
 
