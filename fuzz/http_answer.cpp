@@ -51,8 +51,7 @@ void check(std::string_view input) {
   must(outcome.kind != Kind::not_attempted, "an answer says something of the event");
   must((outcome.kind == Kind::delivered) == (answer.status >= 200 && answer.status <= 299), "2xx alone is delivered");
   must(is_one_line(outcome.reason) && outcome.reason.size() < 2200, "the reason is a short line");
-  must(!outcome.retry_after || (*outcome.retry_after >= Duration{0} &&
-                                *outcome.retry_after <= std::max(options.retry_after_max, options.gone_pause)),
+  must(!outcome.retry_after || (*outcome.retry_after >= Duration{0} && *outcome.retry_after <= options.retry_after_max),
        "no destination puts an event off for ever");
 }
 

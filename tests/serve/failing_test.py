@@ -98,7 +98,7 @@ class Failing(unittest.TestCase):
         statuses = 301, 401, 404, 410, 429
         with Receiver(answer) as receiver:
             (self.world.folder / "a.toml").write_text("".join(
-                f'[[route]]\nmatch = "t{status}"\nto = "{receiver.url}/{status}?gone_pause=1s&wait_on=404"\n'
+                f'[[route]]\nmatch = "t{status}"\nto = "{receiver.url}/{status}?wait_on=404"\n'
                 'breaker = "200ms"\n' for status in statuses))
             self.relay("--config", "a.toml")
             self.world.put([event(status, status, topic=f"t{status}") for status in statuses])

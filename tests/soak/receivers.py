@@ -66,8 +66,6 @@ class HttpReceiver:
         self.trial, self.name, self.failure = trial, name, None
         self.allowed = trial.stack.enter_context(Receiver(self.take, keeps=False)).url
         self.url = f"{self.allowed}/{name}{query}"
-        if "poison" in trial.case:
-            self.url += f"{'&' if query else '?'}gone_pause=1s"
         if "long-tail" in trial.case:
             self.url += f"{'&' if query else '?'}timeout={TIMEOUT * 1000:.0f}ms"
         self.seen = set()  # The numbers of the events that have had their chance of a long tail.

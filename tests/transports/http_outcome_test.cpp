@@ -132,17 +132,24 @@ TEST_CASE("http: a Retry-After date is read against the answer's own Date") {
   CHECK(meet(http_reply(503, {}, undated)).retry_after == Duration{0});
 }
 
-TEST_CASE("http: a 410 pauses the route, however many events there are") {
-  HttpServer server([](const HttpRequest&) { return http_reply(410); });
-  const auto outcomes = open_http(server.url("/?concurrency=2&gone_pause=2h"))->deliver(sample_events(50), kBudget);
-  CHECK(outcomes.front().kind == Kind::unavailable);
-  CHECK(outcomes.front().retry_after == Duration{2h});
-  CHECK(outcomes.back().kind == Kind::not_attempted);
-  CHECK(server.requests().size() <= 2);
+TEST_CASE("http: one event's 410 is said of that event, also in a batch, and costs no attempt") {
+  HttpServer server([](const HttpRequest& request) {
+    return http_reply(request.body.find("\"E3\"") == std::string::npos ? 204 : 410);
+  });
+  for (const std::string mode : {"structured", "batch"}) {
+    INFO(mode);
+    const auto outcomes = open_http(server.url("/?mode=" + mode))->deliver(sample_events(8), kBudget);
+    std::vector<Kind> expected(8, Kind::delivered);
+    expected[3] = Kind::unavailable;
+    CHECK(kinds(outcomes) == expected);
+    CHECK((outcomes[3].in_doubt && outcomes[3].never_counts && !outcomes[3].overloaded && !outcomes[3].retry_after));
+    CHECK(outcomes[3].reason == "HTTP 410");
+  }
 }
 
-TEST_CASE("http: a destination that is down behind its gateway is not run over, and costs no attempt") {
-  HttpServer server([](const HttpRequest&) { return http_reply(502); });
+TEST_CASE("http: a destination that is gone, or down behind its gateway, is not run over, and costs no attempt") {
+  const int status = GENERATE(410, 502);
+  HttpServer server([&](const HttpRequest&) { return http_reply(status); });
   for (const std::string mode : {"binary", "batch"}) {
     INFO(mode);
     const auto before = server.requests().size();
@@ -194,7 +201,6 @@ TEST_CASE("http: a receiver that says when to come back costs no attempt, and ma
   CHECK((outcomes[3].in_doubt && outcomes[3].never_counts && outcomes[3].overloaded));
   CHECK(meet(http_reply(429)).overloaded);
   CHECK_FALSE(meet(http_reply(401)).overloaded);
-  CHECK_FALSE(meet(http_reply(410)).in_doubt);
 }
 
 TEST_CASE("http: what an address of its own answers is said of it alone, and costs no attempt") {

@@ -40,7 +40,7 @@ constexpr auto kErrorAdvice = std::to_array<ErrorAdvice>({
     {{kKmsKeyUnusable}, "enable the key, and allow the relay kms:GenerateDataKey and kms:Decrypt on it"},
     {{kClockDiffersFromAws}, "set the clock of the relay's machine, as with NTP"},
     {{"http 3"}, "put the address that it redirects to into its URL"},
-    {{"http 410"}, "the receiver has retired this address: set another one"},
+    {{"http 410"}, "if the receiver has retired this address, set another one, or else cancel the refused events"},
     {{"http 429", kThrottledByAws}, "the receiver asks for fewer requests: set a rate for it"},
     {{"http 5"}, "the service behind this address fails or is overloaded: see its log"},
     {{"http 407", kProxyRefuses, kProxyHasNoAddress, "the proxy", "unsupported proxy"},

@@ -29,7 +29,7 @@ constexpr std::size_t kNotFound = std::string_view::npos;
 constexpr std::string_view kNonSecretHttpOptions =
     " mode batch_events batch_bytes method content_type hide_path header_file token_file sign_secret_file concurrency"
     " timeout connect_timeout ca_file client_cert_file client_key_file verify proxy deliver_on retry_on reject_on"
-    " wait_on retry_after_max gone_pause response_limit fields template template_file compression ";
+    " wait_on retry_after_max response_limit fields template template_file compression ";
 
 bool contains_text(std::string_view text, std::string_view part) { return text.find(part) != kNotFound; }
 

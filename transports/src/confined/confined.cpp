@@ -18,7 +18,7 @@ constexpr std::string_view kSafeUrlOptions =
     " fields template content_type format mode timeout connect_timeout other"
     " group_id deduplication_id attributes"
     " batch_events batch_bytes method query hide_path concurrency deliver_on retry_on reject_on wait_on"
-    " retry_after_max gone_pause response_limit header bearer_token"
+    " retry_after_max response_limit header bearer_token"
     " in_flight tls exchange routing_key key compression tombstones sasl retain no_subscriber message_id tag"
     " heartbeat required quorum replicas resend ";
 

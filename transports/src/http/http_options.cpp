@@ -11,7 +11,7 @@
 namespace waybill::transports {
 namespace {
 
-constexpr std::array<OptionSpec, 28> kHttpOptions{{
+constexpr std::array<OptionSpec, 27> kHttpOptions{{
     {"mode", OptionType::choice, "binary",
      "binary: CloudEvents attributes as headers; structured: one JSON object for each event; batch: a JSON array of "
      "events",
@@ -56,7 +56,6 @@ constexpr std::array<OptionSpec, 28> kHttpOptions{{
     {"wait_on", OptionType::text, "",
      "HTTP statuses that mean that the destination is unavailable: requests to the address pause, and events wait"},
     {"retry_after_max", OptionType::duration, "1h", "the longest wait that a Retry-After header can cause", "0s..24h"},
-    {"gone_pause", OptionType::duration, "1h", "how long requests to an address pause after the status 410", "1s..24h"},
     {"response_limit", OptionType::bytes, "64KiB",
      "the most bytes read of a response's body; the rest is ignored, and the status still decides the outcome",
      "0..64MiB"},
@@ -154,7 +153,6 @@ HttpOptions http_options(const Url& url) {
   options.proxy = given.text("proxy");
   read_meanings(given, options);
   options.retry_after_max = given.duration("retry_after_max");
-  options.gone_pause = given.duration("gone_pause");
   options.response_limit = given.bytes("response_limit");
   return options;
 }

@@ -33,7 +33,7 @@ constexpr std::array<StatusRange, 10> kStatuses{{
     {401, 401, Kind::unavailable, Blames::endpoint},
     {403, 403, Kind::unavailable, Blames::either},
     {407, 407, Kind::unavailable, Blames::host},
-    {kGone, kGone, Kind::unavailable, Blames::endpoint},
+    {kGone, kGone, Kind::unavailable, Blames::gone},
     {kTooMany, kTooMany, Kind::unavailable, Blames::endpoint},
     {502, 504, Kind::unavailable, Blames::either},
     {400, 599, Kind::retry, Blames::event},
@@ -99,10 +99,6 @@ Verdict judge(const Ended& ended, const HttpOptions& options, Timestamp now) {
   if (outcome.kind != Kind::unavailable) return verdict;
   outcome.overloaded = ended.status == kBusy || ended.status == kTooMany;
   if (ended.status == kBusy && outcome.retry_after) verdict.blames = Blames::endpoint;
-  if (ended.status == kGone) {
-    outcome.retry_after = options.gone_pause;
-    outcome.reason += "; the receiver wants no more: this address pauses for " + format_duration(options.gone_pause);
-  }
   return verdict;
 }
 
@@ -111,8 +107,8 @@ void name_endpoint(Verdict& verdict, const Ended& ended, EndpointFields fields, 
   if (verdict.blames != Blames::host) outcome.endpoint = fields;
   outcome.maybe_all = verdict.blames == Blames::either && fields.any() && ended.status != kForbidden;
   if (!is_alone) return;
-  outcome.never_counts = verdict.blames == Blames::endpoint;
-  outcome.in_doubt = verdict.blames == Blames::either || (outcome.never_counts && ended.status != kGone);
+  outcome.never_counts = verdict.blames == Blames::endpoint || verdict.blames == Blames::gone;
+  outcome.in_doubt = verdict.blames == Blames::either || outcome.never_counts;
 }
 
 }  // namespace waybill::transports

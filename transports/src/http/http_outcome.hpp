@@ -32,6 +32,7 @@ struct Verdict {
     nobody,
     event,
     either,    ///< the destination is down, or this event is what it can't take
+    gone,      ///< the address is gone, or what this one event is about; the event is not at fault
     endpoint,  ///< this address takes nothing now, whatever the event
     host,      ///< none of its addresses does
   };

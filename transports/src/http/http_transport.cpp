@@ -67,7 +67,7 @@ class HttpTransport final : public ITransport {
 Timestamp wall_clock() { return SystemClock().now(); }
 
 bool may_blame_an_event(const Verdict& verdict) {
-  return verdict.blames == Blames::event || verdict.blames == Blames::either;
+  return verdict.blames == Blames::event || verdict.blames == Blames::either || verdict.blames == Blames::gone;
 }
 
 std::vector<Outcome> HttpTransport::deliver(std::span<const Event> events, Duration budget) {
@@ -199,6 +199,7 @@ Verdict HttpTransport::verdict_of(Batch& batch, const Ended& ended, bool is_alon
       if (batch.failures < kEnoughFailures) batch.failures = 0;
       break;
     case Blames::either:
+    case Blames::gone:
       ++batch.failures;
       break;
     case Blames::endpoint:

@@ -50,7 +50,6 @@ struct HttpOptions {
   std::set<long> reject_on;
   std::set<long> wait_on;
   Duration retry_after_max{std::chrono::hours{1}};  ///< the longest wish of a destination that counts
-  Duration gone_pause{std::chrono::hours{1}};       ///< of an address after a 410
   std::size_t response_limit{64U << 10};            ///< bytes of an answer's body that are read
   /// Gives the origin of the events' store (origin.hpp) for each request, or ""; may throw TransportError or be empty.
   std::function<std::string()> origin{};
@@ -69,8 +68,9 @@ struct HttpOptions {
 
 /// What an answer makes of an event, unless the options say otherwise:
 /// - 2xx: delivered. 4xx and 5xx: tried again, not before its Retry-After. But
-/// - 401, 407, 410, 429, redirects (never followed), and a host that can't be found, reached or trusted: the
-///   destination takes nothing now. It is unavailable, not before its Retry-After, which counts no attempt.
+/// - 401, 410, 429 and redirects (never followed): the event waits, at least for its Retry-After, which counts no
+///   attempt. The relay pauses the address if other events get such answers too.
+/// - 407, and a host that can't be found, reached or trusted: the destination is unavailable, which counts no attempt.
 /// - 403, 502, 503, 504, and no whole answer: the same when it dealt with no other event of the batch, else it is this
 ///   event that it can't take, which counts an attempt. So it does, three times in a row, for an event that went alone.
 ///
