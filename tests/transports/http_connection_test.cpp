@@ -5,6 +5,8 @@
 #include "support/catch.hpp"
 #include "support/virtual_time.hpp"
 #include "transports/http_fixture.hpp"
+#include "transports/played_window.hpp"
+#include "waybill/codec.hpp"
 
 namespace waybill::test {
 namespace {
@@ -72,6 +74,58 @@ TEST_CASE("http: a 200 that breaks off before the event was sent delivers nothin
   const Outcome outcome = open_http(address.url())->deliver(events, kBudget).front();
   receiver.join();
   CHECK(outcome.kind == Kind::unavailable);
+}
+
+/// No byte of it can move or go missing unnoticed.
+Event large_event(const std::string& event_no) {
+  Event event = sample_event(event_no, "A");
+  event.event_payload = "[0";
+  for (int number = 1; number < 50'000; ++number) event.event_payload += "," + std::to_string(number);
+  event.event_payload += "]";
+  return event;
+}
+
+TEST_CASE("http: a large event arrives whole in its envelope, also when a kept connection was closed") {
+  HttpServer server([](const HttpRequest&) {
+    thread_local int on_this_connection = 0;
+    return ++on_this_connection == 1 ? http_reply(204) : HttpReply{"", HttpReply::Then::close};
+  });
+  const auto transport = open_http(server.url("/?mode=structured&concurrency=1"));
+  for (int number = 0; number < 12; ++number) {
+    const Event event = number % 4 == 3 ? sample_event("small", "A") : large_event("E" + std::to_string(number));
+    CHECK(transport->deliver({&event, 1}, kBudget).front().kind == Kind::delivered);
+    CHECK((server.requests().back().body == to_cloudevent(event)));
+  }
+}
+
+TEST_CASE("http: a receiver's quotation of a large payload is masked") {
+  const std::string mode = GENERATE("binary", "structured");
+  HttpServer server(
+      [](const HttpRequest& request) { return http_reply(400, "at " + request.body.substr(90'000, 60)); });
+  const Event event = large_event("E1");
+  const std::string reason = open_http(server.url("/?mode=" + mode))->deliver({&event, 1}, kBudget).front().reason;
+  CHECK(reason.find_first_of("0123456789", std::string_view{"HTTP 400"}.size()) == std::string::npos);
+}
+
+TEST_CASE("http: a request sends the payload from the event's own storage") {
+  const std::string mode = GENERATE("binary", "structured");
+  HttpServer server([](const HttpRequest&) { return http_reply(204); });
+  std::shared_ptr<IPoller> poller;
+  PlayedWindow window;
+  const auto transport = open_http(server.url("/?mode=" + mode));
+  ISender& sender = *transport->window_sender();
+  REQUIRE(sender.share_poller(poller, [] {}));
+  Event event = large_event("E1");
+  char* const storage = event.event_payload.data();
+  window.add(std::move(event));
+  sender.advance(window, Duration{0});  // This writes the request. Only the poller sends it.
+  storage[1] = '7';
+  REQUIRE(eventually([&] {
+    poller->poll(kInterruptLook);
+    sender.advance(window, Duration{0});
+    return window.ended.contains("E1");
+  }));
+  CHECK(server.requests().at(0).body.find("[7,1,2,") != std::string::npos);
 }
 
 }  // namespace

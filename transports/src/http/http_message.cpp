@@ -61,10 +61,27 @@ std::size_t put_binary(const std::vector<Attribute>& attributes, const OwnHeader
   return omitted;
 }
 
-std::string characters_of(std::string_view payload) {
-  while (is_json_blank(payload.front())) payload.remove_prefix(1);
-  if (!payload.starts_with('"')) return body_of(payload);
-  return json_unquote(payload.substr(0, payload.rfind('"') + 1));
+/// The body of binary mode is the payload itself, unless that has to be decoded.
+void put_payload(std::string_view payload, bool sends_text, Request& request) {
+  if (sends_text)
+    while (is_json_blank(payload.front())) payload.remove_prefix(1);
+  if (sends_text && payload.starts_with('"'))
+    request.body = json_unquote(payload.substr(0, payload.rfind('"') + 1));
+  else if (std::optional<BinaryBody> binary = binary_body(payload))
+    request.body = std::move(binary->bytes);
+  else
+    request.payload = payload;
+}
+
+/// Drops the copy of a large payload from an envelope that ends with it unchanged.
+void borrow_enveloped_payload(std::string_view payload, Request& request) {
+  constexpr std::size_t kUploadBuffer = 64U << 10;  // libcurl takes so much to send a body in pieces.
+  const std::string_view members = std::string_view{request.body}.substr(0, request.body.size() - 1);
+  if (payload.size() <= kUploadBuffer || !members.ends_with(payload)) return;
+  request.body.resize(members.size() - payload.size());
+  request.body.shrink_to_fit();
+  request.payload = payload;
+  request.after_payload = "}";
 }
 
 }  // namespace
@@ -104,16 +121,18 @@ Request RequestWriter::write(const Event& event, Timestamp now) const {
   request.headers.reserve(attributes.size() + headers_.size() + 8);
   const std::size_t omitted = mode_ == HttpMode::structured ? 0 : put_binary(attributes, headers_, request.headers);
   // Another receiver may take the body for the payload, whatever the content's type says.
-  if (mode_ == HttpMode::structured || (omitted > 0 && to_waybill_)) {
+  const bool has_envelope = mode_ == HttpMode::structured || (omitted > 0 && to_waybill_);
+  if (has_envelope) {
     request.body = to_cloudevent(event);
     request.headers.assign(1, kStructured);
   } else {
     if (omitted > 0) request.headers.push_back("ce-waybillomitted: " + std::to_string(omitted));
-    request.body = sends_text_ ? characters_of(event.event_payload) : body_of(event.event_payload);
+    put_payload(event.event_payload, sends_text_, request);
   }
   put_trace(attributes, event, request.headers);
   request.headers.push_back(header("", "Idempotency-Key", event.event_no));
   finish(request, event, event.event_no, now);
+  if (has_envelope) borrow_enveloped_payload(event.event_payload, request);  // The signature needed it in one piece.
   return request;
 }
 
@@ -152,7 +171,8 @@ void RequestWriter::sign(Request& request, std::string_view webhook_id, Timestam
   const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
   request.headers.push_back("webhook-id: " + id);
   request.headers.push_back("webhook-timestamp: " + std::to_string(seconds.count()));
-  request.headers.push_back("webhook-signature: " + signer_.sign(id, seconds, request.body));
+  const std::string_view body = request.body.empty() ? request.payload : request.body;
+  request.headers.push_back("webhook-signature: " + signer_.sign(id, seconds, body));
 }
 
 }  // namespace waybill::transports

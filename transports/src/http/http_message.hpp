@@ -1,6 +1,7 @@
 #pragma once
 // Events as HTTP requests.
 
+#include <array>
 #include <functional>
 #include <optional>
 #include <span>
@@ -31,8 +32,17 @@ struct Request {
   std::string compressed{};               ///< Unless this is empty, it is sent in place of `body`.
   std::optional<AwsSigner> aws_signer{};  ///< One HttpClient must sign all its requests or none.
   bool wants_body{false};  ///< The answer's body goes unmasked into Ended::body, and not into Ended::reason.
+  /// It is sent after `body`, from the event's own storage, so that many requests for one event hold it once.
+  std::string_view payload{};
+  std::string_view after_payload{};  ///< It closes the envelope that `body` opens.
 
-  [[nodiscard]] const std::string& sent_body() const noexcept { return compressed.empty() ? body : compressed; }
+  /// Returns what is sent as the body, in its order.
+  [[nodiscard]] std::array<std::string_view, 3> sent_pieces() const noexcept {
+    return {compressed.empty() ? body : compressed, payload, after_payload};
+  }
+  [[nodiscard]] std::size_t sent_size() const noexcept {
+    return sent_pieces().front().size() + payload.size() + after_payload.size();
+  }
 };
 
 /// Turns events into requests. Thread-compatible.
@@ -42,7 +52,8 @@ class RequestWriter {
   explicit RequestWriter(const HttpOptions& options);
 
   [[nodiscard]] const UrlTemplate& address() const noexcept { return address_; }
-  /// Throws InvalidEvent when the event can't be sent. Both throw what HttpOptions::origin does.
+  /// Throws InvalidEvent when the event can't be sent. Both throw what HttpOptions::origin does. The request
+  /// may point into the event, which must stay as it is until the request has ended or is abandoned.
   [[nodiscard]] Request write(const Event& event, Timestamp now) const;
   /// All in one, each as `objects` has it (to_cloudevent()); `first` is an event of it.
   [[nodiscard]] Request write_batch(const Event& first, std::span<const std::string_view> objects,

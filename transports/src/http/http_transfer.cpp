@@ -71,8 +71,7 @@ void Transfer::prepare(HttpPoller::Pool& pool, std::size_t tag, Request request,
   }
   set(CURLOPT_URL, request_.url.c_str());
   set(CURLOPT_HTTPHEADER, headers_.data());
-  set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.sent_body().size()));
-  set(CURLOPT_POSTFIELDS, request_.sent_body().data());
+  link_body();
   set(CURLOPT_FORBID_REUSE, 0L);
   timeout_ = timeout;
   set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
@@ -139,7 +138,7 @@ void Transfer::show_request() {
   if (!options_.query.empty()) line += "?***";
   for (std::size_t at = 0; at < request_.headers.size(); ++at) line += shown_header(request_.headers[at], is_own(at));
   if (!options_.target.user.empty()) line += shown_header("Authorization");
-  options_.debug(line + " | " + std::to_string(request_.sent_body().size()) + " bytes");
+  options_.debug(line + " | " + std::to_string(request_.sent_size()) + " bytes");
 }
 
 std::string Transfer::shown_body(bool is_broken) const {
@@ -163,6 +162,27 @@ void Transfer::link_headers() {
   if (request_.aws_signer && !request_.headers.empty()) headers_[request_.headers.size() - 1].next = nullptr;
 }
 
+void Transfer::link_body() {
+  const char* whole = nullptr;
+  for (const std::string_view piece : request_.sent_pieces())
+    if (whole == nullptr && piece.size() == request_.sent_size()) whole = piece.data();
+  set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.sent_size()));
+  set(CURLOPT_POSTFIELDS, whole);
+}
+
+std::size_t Transfer::give_body(char* buffer, std::size_t, std::size_t room, void* self) noexcept {
+  Transfer& transfer = *static_cast<Transfer*>(self);
+  std::size_t skipped = transfer.given_;
+  std::size_t count = 0;
+  for (const std::string_view piece : transfer.request_.sent_pieces()) {
+    const std::size_t from = std::min(skipped, piece.size());
+    count += piece.copy(buffer + count, room - count, from);
+    skipped -= from;
+  }
+  transfer.given_ += count;
+  return count;
+}
+
 void Transfer::set_up() {
   set(CURLOPT_PRIVATE, static_cast<Listener*>(this));
   set(CURLOPT_NOSIGNAL, 1L);
@@ -180,6 +200,11 @@ void Transfer::set_up() {
   set(CURLOPT_TCP_KEEPALIVE, 1L);
   set(CURLOPT_MAXLIFETIME_CONN, kConnectionLifeSeconds);
   set(CURLOPT_DNS_CACHE_TIMEOUT, kAddressKeptSeconds);
+  set(CURLOPT_READFUNCTION, &Transfer::give_body);
+  set(CURLOPT_READDATA, this);
+  // libcurl rewinds the body before it repeats a request. note_connection() does that for every repetition.
+  set(
+      CURLOPT_SEEKFUNCTION, +[](void*, curl_off_t, int) { return CURL_SEEKFUNC_OK; });
   set(CURLOPT_HEADERFUNCTION, &Transfer::take_header);
   set(CURLOPT_HEADERDATA, this);
   set(CURLOPT_ERRORBUFFER, error_.data());
@@ -218,6 +243,7 @@ int Transfer::note_connection(void* self, char* address, char*, int, int) noexce
   if (transfer.options_.refuse_address && !transfer.has_socket_ && transfer.refuses(address))
     return CURL_PREREQFUNC_ABORT;
   transfer.is_connected_ = true;
+  transfer.given_ = 0;
   return CURL_PREREQFUNC_OK;
 }
 
@@ -251,7 +277,7 @@ bool Transfer::status_decides() const noexcept {
   // A receiver may send its 200 before it reads. If the request then breaks off, it does not have the event.
   curl_off_t sent = 0;
   curl_easy_getinfo(easy_, CURLINFO_SIZE_UPLOAD_T, &sent);
-  return static_cast<std::size_t>(sent) >= request_.sent_body().size() || !is_success(status(), options_);
+  return static_cast<std::size_t>(sent) >= request_.sent_size() || !is_success(status(), options_);
 }
 
 long Transfer::status() const noexcept {
@@ -273,7 +299,8 @@ std::size_t Transfer::take_body(char* bytes, std::size_t, std::size_t count, voi
 std::string Transfer::masked(std::string_view text, bool is_cut) const {
   if (text.empty()) return {};
   MaskedAnswer answer(text, is_cut);
-  answer.hide_body(request_.body);
+  for (const std::string_view sent : {std::string_view{request_.body}, request_.payload})
+    if (!sent.empty()) answer.hide_body(sent);
   for (const std::string& secret : secrets_) answer.hide_secret(secret);
   for (std::size_t at = 0; at < request_.headers.size(); ++at) {
     const std::string& line = request_.headers[at];

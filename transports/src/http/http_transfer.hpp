@@ -68,6 +68,9 @@ class Transfer final : public HttpPoller::Listener {
   void set_text(CURLoption option, const std::string& value);
   /// libcurl's list over our texts, without a copy of each.
   void link_headers();
+  /// libcurl sends a body of one piece from where it is, and asks give_body() for any other.
+  void link_body();
+  static std::size_t give_body(char* buffer, std::size_t, std::size_t room, void* self) noexcept;
 
   void set_up();
 
@@ -107,6 +110,7 @@ class Transfer final : public HttpPoller::Listener {
   std::size_t tag_{0};
   unsigned number_{0};  ///< in the debug log
   Request request_;
+  std::size_t given_{0};              ///< The bytes of its body that give_body() has handed over.
   std::string no_expect_{"Expect:"};  ///< which would cost a whole round trip for nothing
   std::vector<curl_slist> headers_;
   std::chrono::milliseconds timeout_{0};
