@@ -2,6 +2,7 @@
 
 import json
 import re
+import resource
 import shlex
 import sqlite3
 import subprocess
@@ -74,6 +75,14 @@ class Delivery(unittest.TestCase):
         self.receiver.statuses.clear()
         self.world.waybill(*words)
         self.assertEqual(len(self.receiver.taken), 160)
+
+    def test_the_relay_raises_its_limit_on_open_files_to_the_hard_one(self):
+        self.world.put([event(1)])
+        relay = self.world.start("sh", "-c", 'ulimit -Sn 256 && exec "$@"', "sh", WAYBILL, "relay", "--store",
+                                 "sqlite:events.db", "--to", self.receiver.url)
+        eventually(lambda: self.receiver.taken)
+        soft, hard = resource.prlimit(relay.pid, resource.RLIMIT_NOFILE)
+        self.assertEqual((stop(relay), soft), (0, min(hard, 65536)))
 
     def test_an_endpoint_that_comes_back_gets_its_backlog_once_and_in_order(self):
         self.receiver.statuses["/order.paid"] = 429

@@ -1,5 +1,7 @@
 // How long an HTTP connection is kept, and what counts of an answer or a request that is not whole.
 
+#include <sys/resource.h>
+
 #include <thread>
 
 #include "support/catch.hpp"
@@ -126,6 +128,20 @@ TEST_CASE("http: a request sends the payload from the event's own storage") {
     return window.ended.contains("E1");
   }));
   CHECK(server.requests().at(0).body.find("[7,1,2,") != std::string::npos);
+}
+
+TEST_CASE("http: a lack of file descriptors is not blamed on the receiver") {
+  const DeadAddress address;
+  const auto transport = open_http(address.url());
+  CHECK(deliver_one(*transport).reason.starts_with("refused"));
+  rlimit before{};
+  REQUIRE(::getrlimit(RLIMIT_NOFILE, &before) == 0);
+  const rlimit none_free{3, before.rlim_max};
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &none_free) == 0);
+  const Outcome outcome = deliver_one(*transport);
+  ::setrlimit(RLIMIT_NOFILE, &before);
+  CHECK(outcome.kind == Kind::unavailable);
+  CHECK_THAT(outcome.reason, Catch::Matchers::StartsWith("no file descriptor left"));
 }
 
 }  // namespace

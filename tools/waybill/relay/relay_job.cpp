@@ -92,21 +92,14 @@ void warn_if_partitions_on_device(const Session& store, const RelayArguments& ar
                 "without it");
 }
 
-// Raises the soft limit on open files, which is 1024 on many systems, to an estimate of what the relay needs: 20 for
-// each store, 10 for each worker or source, and a reserve (`besides`). ZeroMQ and subscriptions need descriptors for
-// each peer, whose number is not known yet, so with those the reserve is large.
-void raise_open_file_limit(const RelayArguments& arguments, const ServiceOptions& options) {
-  rlim_t besides = arguments.allowed_destination_globs.empty() ? 80 : 65536;
-  rlim_t wanted = 0;
-  for (const ServedStore& store : options.stores) {
-    wanted += 20 + 10 * (rlim_t{total_workers_of(store, options)} + store.sources.size());
-    const auto is_zmq = [](const RouteOptions& route) { return route.url.starts_with("zmq+"); };
-    if (!store.subscriptions.empty() || std::any_of(store.routes.begin(), store.routes.end(), is_zmq)) besides = 65536;
-  }
-  wanted += besides;
+// The soft limit on open files is 1024 on many systems, and each connection counts against it. A higher one costs the
+// relay nothing. It stops short of a huge hard limit, because some programs that `exec:` starts close every number up
+// to theirs.
+void raise_open_file_limit() {
+  constexpr rlim_t kEnough = 65536;
   rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) return;
-  limit.rlim_cur = std::min(wanted, limit.rlim_max);
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= kEnough) return;
+  limit.rlim_cur = std::min(kEnough, limit.rlim_max);
   ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
@@ -216,7 +209,7 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     warn_about_subscriptions(store, options.lease);
     warn_if_partitions_on_device(store, arguments);
   }
-  raise_open_file_limit(arguments, options);
+  raise_open_file_limit();
   if (arguments.check_only) {
     check_relay(session, arguments, stores);
     return kDone;

@@ -1,7 +1,9 @@
 #include "http/http_transfer.hpp"
 
 #include <netdb.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -28,6 +30,13 @@ constexpr long kConnectionLifeSeconds = 60;
 constexpr long kAddressKeptSeconds = 5;
 /// How long a body that decides nothing is waited for. It gives the reason, and its end lets the connection be kept.
 constexpr Duration kWaitForBody = std::chrono::seconds{1};
+
+/// libcurl reports that lack as a failure to resolve, to connect or to read a certificate, with an earlier errno.
+bool is_out_of_descriptors() {
+  const int spare = ::eventfd(0, EFD_CLOEXEC);
+  if (spare >= 0) ::close(spare);
+  return spare < 0 && (errno == EMFILE || errno == ENFILE);
+}
 
 }  // namespace
 
@@ -350,6 +359,9 @@ void Transfer::describe(CURLcode code, Ended& ended) const {
   if (proxy_status >= 300) {
     ended.kind = Ended::Kind::away;
     ended.reason = std::string{error_marks::kProxyRefuses} + ": HTTP " + std::to_string(proxy_status);
+  } else if (!is_connected_ && is_out_of_descriptors()) {
+    ended.kind = Ended::Kind::away;
+    ended.reason = "no file descriptor left: raise this process's limit on open files";
   } else if (code == CURLE_COULDNT_CONNECT && system_error == ECONNREFUSED) {
     ended.reason = "refused: " + text;
   }
