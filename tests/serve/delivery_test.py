@@ -73,8 +73,18 @@ class Delivery(unittest.TestCase):
         self.assertEqual((route["destination"], route["endpoints"][0]["endpoint"]), ("up", "routing_key=gone"))
         self.assertRegex(self.world.waybill("stats").stdout, "routing_key=gone +paused since")
         self.receiver.statuses.clear()
+        self.pass_time()  # Each event that was refused has a wait of its own.
         self.world.waybill(*words)
         self.assertEqual(len(self.receiver.taken), 160)
+
+    def test_one_events_410_in_batch_mode_holds_back_no_other_aggregate(self):
+        with Receiver(lambda request: 410 if b'"E3"' in request.body else 204) as receiver:
+            self.world.put(event(n, n) for n in range(20))
+            relay = self.world.relay("--to", receiver.url + "/?mode=batch")
+            eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 19)
+            self.world.put(event(n, n) for n in range(20, 40))
+            eventually(lambda: self.world.stats()["by_status"]["succeeded"] == 39)
+            self.assertEqual((stop(relay), self.world.attempts()), (0, 0))
 
     def test_the_relay_raises_its_limit_on_open_files_to_the_hard_one(self):
         self.world.put([event(1)])
