@@ -87,6 +87,19 @@ bool ClaimScanner::take_new() {
   return claim_new_candidates(new_candidates_) == 0;
 }
 
+std::vector<ClaimScanner::Place> ClaimScanner::list_due_retries(std::size_t most) {
+  std::vector<Place> due;
+  for (const Candidate& one : candidate_reader_.read_due_timed(Kind::retry, Place{}.time, Place{}.id, true, most))
+    due.push_back({one.due_at.value_or(Place{}.time), one.id});
+  return due;
+}
+
+std::vector<std::int64_t> ClaimScanner::list_new_events(std::size_t most) {
+  std::vector<std::int64_t> ids;
+  for (const Candidate& one : candidate_reader_.read_new_event_ids(0, most)) ids.push_back(one.id);
+  return ids;
+}
+
 void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
   backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
     std::vector<Event> locked =

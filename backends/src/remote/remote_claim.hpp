@@ -55,6 +55,8 @@ class ClaimScanner final : public backends::ClaimPasses {
   bool begin_passes() override;
   TimedWalk walk_timed(Source source, Place from, std::size_t most) override;
   bool take_new() override;
+  std::vector<Place> list_due_retries(std::size_t most) override;
+  std::vector<std::int64_t> list_new_events(std::size_t most) override;
   void take_listed(std::span<const std::int64_t> ids) override;
   void end_passes() override;
   void claim_new_through_cursor();

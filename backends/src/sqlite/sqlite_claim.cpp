@@ -22,6 +22,7 @@ constexpr std::string_view kLean =
     "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
 constexpr int kIsDueColumn = 8;  // behind kLean in aggregate_run and held_run
 constexpr std::string_view kAggregateOnly = "id, next_retry_time, aggregate_type, aggregate_id";
+constexpr std::string_view kPlace = "id, next_retry_time";
 constexpr std::string_view kWhole = "{columns}";
 
 std::string aggregate_key(const Statement& lean_row) {
@@ -77,6 +78,21 @@ void ClaimScanner::end_passes() {
   if (result_.events.size() < request_->limit)
     result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
   std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+}
+
+std::vector<ClaimScanner::Place> ClaimScanner::list_due_retries(std::size_t most) {
+  std::vector<Place> due;
+  Statement& scan = statements_.get(texts::claim_retries, kPlace.data(), {{"what", kPlace}});
+  for (const Query row(scan.add(now_, Place{}.time, Place{}.id)); due.size() < most && row->next();)
+    due.push_back({Timestamp{Duration{row->integer(1)}}, row->integer(0)});
+  return due;
+}
+
+std::vector<std::int64_t> ClaimScanner::list_new_events(std::size_t most) {
+  std::vector<std::int64_t> ids;
+  Statement& scan = statements_.get(texts::claim_new, kPlace.data(), {{"what", kPlace}});
+  for (const Query row(scan.add(kNoStart, kNoEnd)); ids.size() < most && row->next();) ids.push_back(row->integer(0));
+  return ids;
 }
 
 void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {

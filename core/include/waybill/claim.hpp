@@ -41,6 +41,11 @@ struct ClaimRequest {
   std::uint64_t full_scan{0};
   /// The restriction is set only for a store that supports write-once, and must outlive the call.
   const ClaimRestriction* restriction{nullptr};
+  // A relay sets these two while the oldest events may all be bad. A store that ignores them only delays good events.
+  /// New events are taken from the end: the first waiting event of each of the newest aggregates that can go.
+  bool newest_first{false};
+  /// Unless it is 0, the retries are the newest one and others that this seed draws, instead of those due longest.
+  std::uint64_t probe_seed{0};
 };
 
 /// How many places of a claim are kept for due retries and for due scheduled events. A claim looks at retries up to

@@ -48,6 +48,10 @@ class Gate {
     [[nodiscard]] const std::shared_ptr<const EndpointLimits>& endpoints() const noexcept { return endpoints_; }
     /// For the claim too; empty when no failed event has to wait for a probe.
     [[nodiscard]] const std::shared_ptr<const RetryLimits>& retries() const noexcept { return retries_; }
+    /// The oldest new events may all be bad; see ClaimRequest::newest_first.
+    [[nodiscard]] bool doubts_oldest() const noexcept { return doubts_oldest_; }
+    /// The retries are a round of probes; see ClaimRequest::probe_seed.
+    [[nodiscard]] bool has_probes() const noexcept { return has_probes_; }
     /// No more than so many will go: the rest is given back now.
     void reduce(std::size_t events) noexcept;
 
@@ -57,6 +61,8 @@ class Gate {
     std::size_t events_{0};
     std::uint64_t number_{0};  ///< It tells which passes and outcomes came before this one.
     bool single_{false};
+    bool doubts_oldest_{false};
+    bool has_probes_{false};
     std::shared_ptr<const EndpointLimits> endpoints_;
     std::shared_ptr<const RetryLimits> retries_;
   };

@@ -91,6 +91,7 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
   }
   set_endpoint_fields(named);
   bool is_new_trouble = !is_delivered;
+  bool had_failed = false;
   if (auto* const one = endpoint_fields_.any() && (is_delivered || named.any())
                             ? find_or_add_endpoint(Endpoint::of(endpoint_fields_, event))
                             : nullptr) {
@@ -101,6 +102,7 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
                               settings);
     is_new_trouble = is_new_trouble && entry.flow.has_last_attempt_failed();
     entry.last_outcome_at = now.time;
+    had_failed = std::exchange(entry.has_last_request_failed, !is_delivered);
     if (!is_delivered) entry.last_error = outcome.reason;
     if (now.time - tried.started_at.time >= kSlowEndpointThreshold)
       entry.slow_until = now.time + kSlowEndpointMarkDuration;
@@ -116,6 +118,9 @@ void DestinationFlow::record_outcome(const Event& event, const Outcome& outcome,
   if (!is_unavailable || !named.any())
     return whole_destination_.record_outcome(event, outcome, tried, now, settings_for_whole_destination(settings));
   whole_destination_.note_not_sent(tried);
+  // Many addresses may share one limit, which none of them gets often enough to find. One that is refused again and
+  // again has a limit of its own, and must not slow the others.
+  if (!had_failed) whole_destination_.note_overload(event, outcome, tried, now);
   if (!outcome.maybe_all) return whole_destination_.note_answer(tried, now);
   // An endpoint that is known to be unreachable is not held against the whole destination again. Its event keeps its
   // place in the queue, and so would be every probe of the destination.
@@ -140,6 +145,21 @@ bool DestinationFlow::yields_to_other_relays(Timestamp now, const FlowSettings& 
   return whole_destination_.yields_to_other_relays(now, settings_for_whole_destination(settings)) ||
          (newly_failing_endpoints_ > 0 &&
           std::any_of(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end(), yields_to_other_relays));
+}
+
+bool DestinationFlow::doubts_oldest_events(Timestamp now) const {
+  const auto doubts = [now](const auto* one) { return one->second.flow.doubts_oldest_events(now); };
+  return whole_destination_.doubts_oldest_events(now) ||
+         std::any_of(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end(), doubts);
+}
+
+bool DestinationFlow::has_round_of_retries(Timestamp now, const FlowSettings& settings) const {
+  const auto has_round = [&](const auto* one) {
+    return one->second.flow.retry_limit(now, settings) == flow_constants::kRetriesAfterEachPause;
+  };
+  return whole_destination_.retry_limit(now, settings_for_whole_destination(settings)) ==
+             flow_constants::kRetriesAfterEachPause ||
+         std::any_of(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end(), has_round);
 }
 
 void DestinationFlow::note_claim(Timestamp now, const FlowSettings& settings) {

@@ -62,6 +62,10 @@ class DestinationFlow {
   [[nodiscard]] FlowSettings settings_for_whole_destination(FlowSettings settings) const noexcept;
   /// As in FlowControl. An endpoint's trouble counts only while no other has delivered since it began.
   [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const;
+  /// As in FlowControl, for the whole destination or any endpoint.
+  [[nodiscard]] bool doubts_oldest_events(Timestamp now) const;
+  /// Returns whether retries go only in rounds there, and one may go now.
+  [[nodiscard]] bool has_round_of_retries(Timestamp now, const FlowSettings& settings) const;
   /// Returns when a claim is next worth making: a pause ends, retries may go, or a condition `down` expires.
   [[nodiscard]] std::optional<Timestamp> next_useful_claim_time(Timestamp now, const FlowSettings& settings) const;
 
@@ -80,6 +84,7 @@ class DestinationFlow {
     Timestamp slow_until{};
     std::size_t last_claim_limit{kUnlimited};  ///< Its limit in the last claim.
     bool is_in_unhealthy_list{false};          ///< It is in `unhealthy_endpoints_`.
+    bool has_last_request_failed{false};
     bool is_reported_down{false};
     bool is_reported_failing{false};
   };

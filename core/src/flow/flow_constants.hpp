@@ -28,12 +28,9 @@ inline constexpr Duration kMaxHonoredRetryAfter = 24h;
 /// The number of retries that are sent after each pause. It is above 1, so that a few bad events can't keep the good
 /// ones waiting.
 inline constexpr std::size_t kRetriesAfterEachPause = 5;
-/// The most classes of errors that are remembered for one endpoint. Outages have few, but events may each have one.
-inline constexpr std::size_t kMaxLastingErrors = 16;
-/// One customer's refused events may stand in front of all others. Rounds that grow so fast pass 300 of them in three
-/// pauses, while a receiver that refuses everything gets no more than the largest round after each.
-inline constexpr std::size_t kProbeBatchGrowth = 4;
-inline constexpr std::size_t kMaxProbeBatchSize = 1000;
+/// After a timeout or a pause for refusals, the oldest events are in doubt for this many timeouts. So the doubt lasts
+/// for as long as one event after another hangs.
+inline constexpr int kTimeoutsOfDoubt = 2;
 /// When claims have doubled to this size after a pause, they are no longer limited. No usual batch is larger.
 inline constexpr std::size_t kRampEndClaimSize = 1024;
 /// If a probe has been due for this long, there is probably no event to send as one. The time allows for relays that
@@ -80,10 +77,12 @@ inline constexpr double kMaxRateGrowth = 0.035;
 /// The most that the rate grows in one round trip, as a fraction. The receiver's reaction to a higher rate is only seen
 /// a round trip later, so the rate must not run away meanwhile.
 inline constexpr double kMaxRateGrowthPerRoundTrip = 0.3;
-/// A cut lowers the rate at least to twice the last second's deliveries. Those may be few only because little was sent,
-/// so this shortcut stops at this many deliveries a second.
-inline constexpr double kMinRateAfterSteepCut = 30;
-/// The rate is never cut below this. Only answers raise a rate, so a lower one would take too long to recover.
+/// A rate limit begins when more than this share of about so many first tries was refused. One sick backend of four
+/// stays below it, while a sender that is far above a receiver's limit gets there within a round of its slots.
+inline constexpr double kRefusedShareForLimit = 1.0 / 3;
+inline constexpr double kTriesInRefusedShare = 32;
+/// If cuts bring the rate below this share of its peak, or to the rate below, they have not helped, and it is lifted.
+inline constexpr double kUselessCutShare = 0.33;
 inline constexpr double kMinRatePerSecond = 1;
 /// An endpoint that has delivered nothing for this long is not limiting the rate, but has an outage or a series of bad
 /// events. Its rate limit is then dropped.
@@ -92,9 +91,6 @@ inline constexpr Duration kRateLimitExpiresAfter = 5s;
 inline constexpr Duration kPacingSlack = 5ms;
 /// A longer Retry-After does not lower the rate, because it indicates a quota or a limit for one customer.
 inline constexpr Duration kMaxRetryAfterForRateCut = 2s;
-/// Each slot may time out this often in a row before the concurrency falls, in case those events hang by their own
-/// fault.
-inline constexpr std::size_t kToleratedTimeoutsPerSlot = 4;
 /// After the load has brought an endpoint down, its concurrency does not rise for this multiple of the outage's length.
 inline constexpr int kFreezeToOutageRatio = 10;
 inline constexpr Duration kLongestConcurrencyFreeze = 1min;

@@ -4,7 +4,7 @@
 // a 429 to its end.
 //
 // `tried` describes the start of the delivery whose outcome has come. Moments have rising sequence numbers, so
-// `tried.started_at.sequence_number > pause_start_seq_` means that the request was sent after the pause began. An
+// `tried.started_at.sequence_number > pause_start_seq` means that the request was sent after the pause began. An
 // outcome is `in_doubt` if it may concern only its event, and `never_counts` marks a refusal.
 
 #include "flow/flow_control.hpp"
@@ -38,20 +38,17 @@ Duration retry_after_of(const Outcome& outcome) {
   return std::min(outcome.retry_after.value_or(0s), kMaxHonoredRetryAfter);
 }
 
-/// Returns the part before the first colon, such as "HTTP 502". The rest often has a time or a request's id.
-std::string error_class_of(const std::string& reason) { return reason.substr(0, reason.find(':')); }
-
 }  // namespace
 
 std::size_t FlowControl::claim_limit(Timestamp now) const noexcept {
-  if (now < pause_end_ || now < probe_deadline_) return 0;
+  if (now < trouble_.pause_end || now < trouble_.probe_deadline) return 0;
   return is_probing() ? 1 : ramp_claim_size_;
 }
 
 bool FlowControl::is_limiting_retries(const FlowSettings& settings) const noexcept {
   return (settings.limits_retries_after_streak &&
-          (failure_streak_ >= kLongFailureStreak || (is_failure_run_stored_ && is_failing()))) ||
-         (down_since_ && !is_unreachable());
+          (streak_.failures >= kLongFailureStreak || (run_.is_stored && is_failing()))) ||
+         (trouble_.down_since && !is_unreachable());
 }
 
 std::size_t FlowControl::retry_limit(Timestamp now, const FlowSettings& settings) const noexcept {
@@ -75,44 +72,39 @@ std::size_t FlowControl::take_retry_allowance(std::size_t slots, std::size_t hel
 
 // Only this relay's own failures count. A run adopted from the store may be that of another relay, which alone fails.
 bool FlowControl::yields_to_other_relays(Timestamp now, const FlowSettings& settings) const noexcept {
-  return (down_since_ && claim_limit(now) == 0) ||
-         ((down_since_ || failure_streak_ >= kLongFailureStreak) && next_retries_at(now, settings));
+  return (trouble_.down_since && claim_limit(now) == 0) ||
+         ((trouble_.down_since || streak_.failures >= kLongFailureStreak) && next_retries_at(now, settings));
 }
 
 void FlowControl::note_delivery_start(const Event& event, bool is_alone, Timestamp now,
                                       const FlowSettings& settings) noexcept {
-  probe_due_since_.reset();
-  if (is_alone) min_latency_since_idle_ = Duration::max();
-  if (is_alone) awaiting_answer_since_ = now;
-  // A receiver that is down may have crashed under a burst, so the next burst begins with one request.
-  if (is_alone && down_since_) {
-    slow_start_limit_ = 1;
-    last_latency_ = 0s;
-  }
-  if (!down_since_ && !settings.starts_slowly()) slow_start_limit_ = kNoLimit;
+  trouble_.probe_due_since.reset();
+  if (is_alone) deliveries_.min_latency_since_idle = Duration::max();
+  concurrency_.note_start(is_alone, trouble_.down_since.has_value(), settings.timeout, now);
   if (is_probing())
-    probe_deadline_ = now + (is_unreachable() ? kMaxProbeDuration : settings.breaker_options.first_pause);
-  if (is_retry(event) && is_limiting_retries(settings)) next_retry_round_ = now + next_pause_length(now, settings);
-  if (rate_limit_ != kNoLimit)
-    next_send_at_ = std::max(next_send_at_, now - kPacingSlack) + std::chrono::ceil<Duration>(Seconds{1 / rate_limit_});
+    trouble_.probe_deadline = now + (is_unreachable() ? kMaxProbeDuration : settings.breaker_options.first_pause);
+  if (is_retry(event) && is_limiting_retries(settings))
+    streak_.next_retry_round = now + next_pause_length(now, settings);
+  rate_.note_start(now);
 }
 
 void FlowControl::note_not_sent(const DeliveryStart& tried) noexcept {
-  if (tried.started_at.sequence_number > pause_start_seq_) probe_deadline_ = {};
+  if (tried.started_at.sequence_number > trouble_.pause_start_seq) trouble_.probe_deadline = {};
 }
 
 void FlowControl::record_outcome(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                                  SequencedTime now, const FlowSettings& settings) {
   note_not_sent(tried);
-  sender_slots_ = tried.sender_slots;
   if (outcome.kind == Kind::unavailable) {
-    begin_possible_outage(tried, now);
-    if (down_since_) ++slow_start_limit_;
+    concurrency_.begin_possible_outage(tried, now, trouble_.down_since.has_value(), ramp_claim_size_ != kUnlimited,
+                                       deliveries_);
   } else {
-    min_latency_ = std::min(min_latency_, now.time - tried.started_at.time);
-    end_possible_outage(
-        is_retry(event) || is_probing() || (ambiguous_failures_ >= kLongFailureStreak && timeout_streak_ == 0), tried,
-        now);
+    deliveries_.min_latency = std::min(deliveries_.min_latency, now.time - tried.started_at.time);
+    // A long streak of quick failures is an outage. Events that hang or are refused may be a series of bad ones.
+    const bool was_long_outage = trouble_.ambiguous_failures >= kLongFailureStreak && !doubts_oldest_events(now.time);
+    concurrency_.end_possible_outage(
+        {streak_.failures > 1 || is_probing(), is_retry(event) || is_probing() || was_long_outage}, tried, now,
+        deliveries_);
     note_answer(tried, now);
   }
   if (outcome.kind == Kind::delivered)
@@ -123,91 +115,61 @@ void FlowControl::record_outcome(const Event& event, const Outcome& outcome, con
 
 void FlowControl::note_answer(const DeliveryStart& tried, SequencedTime now) noexcept {
   // An answer to an earlier request does not take back what the endpoint has said since.
-  if (tried.started_at.sequence_number < pause_start_seq_) return;
+  if (tried.started_at.sequence_number < trouble_.pause_start_seq) return;
   if (is_probing() || (ramp_claim_size_ != kUnlimited && tried.started_at.sequence_number > last_ramp_seq_)) {
     ramp_claim_size_ = is_probing() ? 2 : 2 * ramp_claim_size_ < kRampEndClaimSize ? 2 * ramp_claim_size_ : kUnlimited;
     last_ramp_seq_ = now.sequence_number;
   }
-  end_pause();
-}
-
-void FlowControl::end_pause() noexcept {
-  down_since_.reset();
-  probe_due_since_.reset();
-  probe_reason_ = ProbeReason::none;
-  pause_end_ = probe_deadline_ = retry_after_end_ = {};
-  pause_start_seq_ = ambiguous_failures_ = refusal_pause_threshold_ = 0;
+  trouble_ = {};
 }
 
 void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now,
                                 const FlowSettings& settings) {
-  raise_rate(tried);
-  adapt_concurrency(tried, now.time, settings);
-  decaying_deliveries_ = recent_deliveries(now.time) + 1;
-  last_delivery_ = now;
-  min_latency_since_idle_ = std::min(min_latency_since_idle_, now.time - tried.started_at.time);
-  latest_success_start_ = std::max(latest_success_start_, tried.started_at.time);
+  rate_.raise(tried, deliveries_);
+  rate_.note_delivery();
+  concurrency_.note_answer(tried, now.time, settings.timeout, deliveries_);
+  deliveries_.add(tried, now);
   if (is_retry(event)) earned_retry_credits_ += 2;
-  if (!refused_events_.empty() && refused_events_.erase(event.id) != 0)
-    last_refused_event_success_seq_ = now.sequence_number;
+  if (!refused_events_.empty()) refused_events_.erase(event.id);
   // The microsecond ends a stored run even if the clock, as in a test, has not moved since the run began.
-  end_failure_run(is_failure_run_stored_ ? now.time + 1us : failure_run_cutoff_);
+  end_failure_run(run_.is_stored ? now.time + 1us : failure_run_cutoff_);
 }
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                                SequencedTime now, const FlowSettings& settings) {
-  const Duration took = now.time - tried.started_at.time;
   const bool is_event_specific =
       is_ambiguous_failure(outcome) && track_refusal(event, outcome, tried.supports_pacing ? now : tried.started_at);
-  const bool has_timed_out = settings.is_near_timeout(took);
-  if (is_failed_attempt(outcome) && !has_timed_out) {
-    raise_rate(tried);
-    adapt_concurrency(tried, now.time, settings);
+  if (is_near_timeout(now.time - tried.started_at.time, settings.timeout)) {
+    concurrency_.note_timeout(tried, now.time, settings.timeout, deliveries_);
+    oldest_in_doubt_until_ = now.time + kTimeoutsOfDoubt * settings.timeout;
+  } else if (is_failed_attempt(outcome)) {
+    rate_.raise(tried, deliveries_);
+    concurrency_.note_answer(tried, now.time, settings.timeout, deliveries_);
   }
-  if (outcome.overloaded && retry_after_of(outcome) <= kMaxRetryAfterForRateCut)
-    note_overload(is_event_specific ? repeated_refusals_of(event) : 0, tried, now);
-  // Once the receiver's queue outlasts the timeout, no delivery reveals it. So cuts go on until something is delivered.
-  const bool is_still_behind =
-      concurrency_limit_ != kNoLimit && last_delivery_.sequence_number < tried.started_at.sequence_number;
-  if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, took, settings)))
-    cut_concurrency(kLimitCutFactor * static_cast<double>(tried.in_flight_count), "queueing");
+  note_overload(event, outcome, tried, now);
   if (pauses_at_once(outcome) && !is_event_specific) {
     begin_pause(outcome.never_counts ? ProbeReason::after_refusal : ProbeReason::after_unreachable, outcome, tried, now,
                 settings);
     if (!outcome.never_counts) return;
   }
-  const bool has_error_changed = track_lasting_error(event, outcome);
-  if (has_error_changed) next_retry_round_ = now.time;
   const FailureWeight weight = failure_weight_of(event, outcome, settings);
   // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
-  if (last_delivery_.sequence_number > tried.started_at.sequence_number || weight == FailureWeight::none) return;
+  if (deliveries_.has_any_since(tried.started_at) || weight == FailureWeight::none) return;
 
-  if (failure_streak_++ == 0) streak_started_at_ = now.time;
-  timeout_streak_ += has_timed_out ? 1 : 0;
-  last_failure_at_ = now.time;
+  if (streak_.failures++ == 0) streak_.started_at = now.time;
+  streak_.last_failure_at = now.time;
   if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome) && !is_event_specific &&
       weight == FailureWeight::full)
     count_ambiguous_failure(event, outcome, tried, now, settings);
-  if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !down_since_))
+  if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !trouble_.down_since))
     extend_failure_run(event, outcome, weight, now.time);
-  if (!has_error_changed) next_retry_round_ = now.time + next_pause_length(now.time, settings);
+  streak_.next_retry_round = now.time + next_pause_length(now.time, settings);
 }
 
-// During an outage, good and bad events fail alike, and any number of bad ones may then stand first among the retries.
-// With a pause after every few, the good ones would wait for hours. But the first bad probe shows the end of the outage
-// too, by getting another error than before.
-//
-// An error counts as lasting only once a retry has repeated it, and ceases to when it takes the place of another.
-// Otherwise a receiver whose errors all differ, or alternate, would get retries without any pause.
-bool FlowControl::track_lasting_error(const Event& event, const Outcome& outcome) {
-  if (!event.fail_reason) return false;
-  const std::string before = error_class_of(*event.fail_reason);
-  const std::string error = error_class_of(outcome.reason);
-  if (lasting_errors_.size() > kMaxLastingErrors) lasting_errors_.clear();
-  if (before == error) lasting_errors_.insert(error);
-  if (before == error || outcome.overloaded || !lasting_errors_.contains(before)) return false;
-  lasting_errors_.erase(error);
-  return true;
+void FlowControl::note_overload(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
+                                SequencedTime now) noexcept {
+  if (outcome.overloaded && !is_retry(event) && retry_after_of(outcome) <= kMaxRetryAfterForRateCut)
+    rate_.note_refused_first_try(tried, now, deliveries_);
 }
 
 bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, SequencedTime now) {
@@ -219,75 +181,76 @@ bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Sequ
   refused.not_before = {};
   // No outage in between.
   const bool is_alone = std::exchange(refused.outage_count_at_failure, outage_count_) == outage_count_;
-  // If another refused event has been delivered since, the overload hits events by chance, and not this one alone.
-  if (is_first || (outcome.overloaded && last_refused_event_success_seq_ > before)) return false;
+  if (is_first) return false;
   // If nothing else was sent, an event that was already refused alone is still taken to be. That applies only to
   // refusals that cost no attempt, since any other failure would then be counted against the event.
   const bool is_event_specific =
-      last_delivery_.sequence_number > before || (outcome.never_counts && refused.repeated_refusals > 0 && is_alone);
+      deliveries_.last.sequence_number > before || (outcome.never_counts && refused.repeated_refusals > 0 && is_alone);
   refused.repeated_refusals += is_event_specific ? 1 : 0;
   return is_event_specific;
 }
 
 void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                                           SequencedTime now, const FlowSettings& settings) {
-  if (++ambiguous_failures_ < kLongFailureStreak && last_delivery_.sequence_number != 0 &&
-      now.time - last_delivery_.time < kMinOutageDuration)
+  if (++trouble_.ambiguous_failures < kLongFailureStreak && deliveries_.last.sequence_number != 0 &&
+      now.time - deliveries_.last.time < kMinOutageDuration)
     return;
   // The endpoint can be reached again, so new events need not wait for each other, even if the first ones hang.
-  if (is_unreachable() && tried.started_at.sequence_number > pause_start_seq_) probe_reason_ = ProbeReason::none;
+  if (is_unreachable() && tried.started_at.sequence_number > trouble_.pause_start_seq)
+    trouble_.probe_reason = ProbeReason::none;
   // While the endpoint is down, only a failed probe counts as a further outage.
-  if (!down_since_ || tried.started_at.time >= next_retry_round_ || tried.in_flight_count == 1) mark_down(now.time);
+  if (!trouble_.down_since || tried.started_at.time >= streak_.next_retry_round || tried.in_flight_count == 1)
+    mark_down(now.time);
   if (outcome.retry_after)
-    retry_after_end_ =
-        std::max(retry_after_end_, refused_events_[event.id].not_before = now.time + retry_after_of(outcome));
-  // Only a long streak of refusals pauses new events too. Each pause lets a larger round through before the next.
-  if (!outcome.never_counts || ambiguous_failures_ < std::max(kLongFailureStreak, refusal_pause_threshold_)) return;
-  refusal_pause_threshold_ =
-      std::min(kProbeBatchGrowth * ambiguous_failures_, ambiguous_failures_ + kMaxProbeBatchSize);
-  pause_end_ = std::max(now.time + next_pause_length(now.time, settings), retry_after_end_);
-  pause_start_seq_ = now.sequence_number;
+    trouble_.retry_after_end =
+        std::max(trouble_.retry_after_end, refused_events_[event.id].not_before = now.time + retry_after_of(outcome));
+  // Only a long streak of refusals pauses new events too.
+  if (!outcome.never_counts || trouble_.ambiguous_failures < kLongFailureStreak) return;
+  trouble_.pause_end = std::max(now.time + next_pause_length(now.time, settings), trouble_.retry_after_end);
+  trouble_.pause_start_seq = now.sequence_number;
+  oldest_in_doubt_until_ = trouble_.pause_end + kTimeoutsOfDoubt * std::max(settings.timeout, kMinOutageDuration);
 }
 
 void FlowControl::mark_down(Timestamp now) noexcept {
   ++outage_count_;
-  probe_due_since_.reset();
-  if (!down_since_) down_since_ = now;
+  trouble_.probe_due_since.reset();
+  if (!trouble_.down_since) trouble_.down_since = now;
 }
 
 void FlowControl::begin_pause(ProbeReason probes, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                               const FlowSettings& settings) {
   // A request that was under way when the pause began starts no new pause. Only its Retry-After can extend this one.
-  if (tried.started_at.sequence_number > pause_start_seq_) {
+  if (tried.started_at.sequence_number > trouble_.pause_start_seq) {
     mark_down(now.time);
-    probe_reason_ = probes;
+    trouble_.probe_reason = probes;
     // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
-    pause_end_ = now.time + (probes == ProbeReason::after_refusal ? settings.breaker_options.first_pause
-                                                                  : next_pause_length(now.time, settings));
-    pause_start_seq_ = now.sequence_number;
+    trouble_.pause_end = now.time + (probes == ProbeReason::after_refusal ? settings.breaker_options.first_pause
+                                                                          : next_pause_length(now.time, settings));
+    trouble_.pause_start_seq = now.sequence_number;
   }
-  pause_end_ = std::max(pause_end_, now.time + retry_after_of(outcome));
+  trouble_.pause_end = std::max(trouble_.pause_end, now.time + retry_after_of(outcome));
 }
 
 Duration FlowControl::next_pause_length(Timestamp now, const FlowSettings& settings) const noexcept {
   const Duration trouble =
-      has_last_attempt_failed() || failure_run_ ? now - down_since_.value_or(streak_started_at_) : 0s;
+      has_last_attempt_failed() || run_.shared ? now - trouble_.down_since.value_or(streak_.started_at) : 0s;
   return std::min(std::max(trouble / kOutageToPauseRatio, settings.breaker_options.first_pause),
                   settings.breaker_options.max_pause);
 }
 
 void FlowControl::note_claim(Timestamp now, const FlowSettings& settings) noexcept {
-  if (!down_since_ || now < std::max(next_try_time(settings), probe_deadline_)) return;
-  if (now - probe_due_since_.emplace(probe_due_since_.value_or(now)) >= kDownStateTimeout) end_pause();
+  if (!trouble_.down_since || now < std::max(next_try_time(settings), trouble_.probe_deadline)) return;
+  if (now - trouble_.probe_due_since.emplace(trouble_.probe_due_since.value_or(now)) >= kDownStateTimeout)
+    trouble_ = {};
 }
 
 std::optional<Timestamp> FlowControl::down_expires_at() const noexcept {
-  return probe_due_since_ ? std::optional(*probe_due_since_ + kDownStateTimeout) : std::nullopt;
+  return trouble_.probe_due_since ? std::optional(*trouble_.probe_due_since + kDownStateTimeout) : std::nullopt;
 }
 
 void FlowControl::try_now(Timestamp now) noexcept {
-  pause_end_ = std::min(pause_end_, now);
-  next_retry_round_ = probe_deadline_ = retry_after_end_ = {};
+  trouble_.pause_end = std::min(trouble_.pause_end, now);
+  streak_.next_retry_round = trouble_.probe_deadline = trouble_.retry_after_end = {};
   for (auto& [id, refused] : refused_events_) refused.not_before = {};
 }
 
@@ -316,7 +279,7 @@ FailureCost FlowControl::cost_of(const Event& event, const Outcome& outcome, Con
                                  const FlowSettings& settings) const {
   const unsigned repeats = repeated_refusals_of(event);
   FailureCost cost{.counts_as = outcome.kind, .repeated_refusals = outcome.never_counts ? repeats : 0};
-  if (costs_attempt_unless_down(outcome) && !down_since_ && (!at_claim.was_down || repeats > 0))
+  if (costs_attempt_unless_down(outcome) && !trouble_.down_since && (!at_claim.was_down || repeats > 0))
     cost.counts_as = Kind::retry;
   if (cost.counts_as == Kind::retry) cost.attempts = attempts_to_charge(event, outcome, at_claim.was_failing, settings);
   if (cost.attempts == 0 && (cost.counts_as == Kind::retry || is_ambiguous_failure(outcome)))
@@ -333,7 +296,7 @@ std::int32_t FlowControl::attempts_to_charge(const Event& event, const Outcome& 
   // No other event may ever be delivered, as when this is the first event of the only aggregate. So that it does not
   // block its aggregate for ever, it loses all its attempts once it has failed for the whole time of the policy.
   const bool has_outlasted_policy =
-      failure_run_ && !is_failing() && std::chrono::hours{failure_run_->hours} > settings.retry_policy->total_delay();
+      run_.shared && !is_failing() && std::chrono::hours{run_.shared->hours} > settings.retry_policy->total_delay();
   return has_outlasted_policy ? event.max_retry_count - event.retry_count : 0;
 }
 
@@ -362,67 +325,77 @@ Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& o
 
 void FlowControl::extend_failure_run(const Event& event, const Outcome& outcome, FailureWeight weight,
                                      Timestamp now) noexcept {
-  FailureRun& run = failure_run_ ? *failure_run_ : failure_run_.emplace(FailureRun{now, now, false, 0, now});
+  FailureRun& run = run_.shared ? *run_.shared : run_.shared.emplace(FailureRun{now, now, false, 0, now});
   if (!run.is_failing && !is_retry(event)) {
     run = {run.since, now, false, 0, now};
-    streak_started_at_ = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
+    streak_.started_at = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
   }
   if (!run.is_failing && std::chrono::abs(now - run.hour_began) >= 1h) {
     ++run.hours;
     run.hour_began = now;
   }
-  has_failed_retry_ = has_failed_retry_ || (is_retry(event) && outcome.kind != Kind::rejected);
+  run_.has_failed_retry = run_.has_failed_retry || (is_retry(event) && outcome.kind != Kind::rejected);
   if (weight != FailureWeight::full) return;
   // The array has room for two ids, so the third different event finds no place and makes the run failing.
   const auto has_room = [&](const auto& id) { return !id || id == event.id; };
-  if (auto* const place = std::find_if(first_failed_event_ids_.begin(), first_failed_event_ids_.end(), has_room);
-      place != first_failed_event_ids_.end())
+  if (auto* const place = std::find_if(run_.first_event_ids.begin(), run_.first_event_ids.end(), has_room);
+      place != run_.first_event_ids.end())
     *place = event.id;
   else
     run.is_failing = true;
 }
 
 bool FlowControl::is_failure_run_over(const FailureRun& run) const noexcept {
-  return std::max(last_delivery_.time, failure_run_cutoff_) > run.since;
+  return std::max(deliveries_.last.time, failure_run_cutoff_) > run.since;
 }
 
 bool FlowControl::is_probe_overdue(Timestamp now) const noexcept {
-  return failure_run_ &&
-         now > std::max({next_retry_round_time(), last_failure_at_, pause_end_, probe_deadline_}) + kProbeOverdueAfter;
+  return run_.shared && now > std::max({next_retry_round_time(), streak_.last_failure_at, trouble_.pause_end,
+                                        trouble_.probe_deadline}) +
+                                  kProbeOverdueAfter;
 }
 
 void FlowControl::merge_stored_failure_run(const FailureRun& noted) noexcept {
-  (failure_run_ ? *failure_run_ : failure_run_.emplace(noted)).merge(noted);
-  streak_started_at_ = failure_run_->joined;
-  has_failed_retry_ = is_failure_run_stored_ = true;
+  (run_.shared ? *run_.shared : run_.shared.emplace(noted)).merge(noted);
+  streak_.started_at = run_.shared->joined;
+  run_.has_failed_retry = run_.is_stored = true;
 }
 
 void FlowControl::end_failure_run(std::optional<Timestamp> emptied_at) noexcept {
   failure_run_cutoff_ = emptied_at.value_or(failure_run_cutoff_);
-  failure_run_.reset();
-  first_failed_event_ids_ = {};
-  has_failed_retry_ = is_failure_run_stored_ = false;
-  next_retry_round_ = {};
-  if (emptied_at) failure_streak_ = timeout_streak_ = 0;
+  run_ = {};
+  streak_.next_retry_round = {};
+  if (emptied_at) streak_.failures = 0;
 }
 
 DestinationCondition FlowControl::condition() const noexcept {
-  if (down_since_) return DestinationCondition::down;
-  if (!failure_run_) return DestinationCondition::up;
+  if (trouble_.down_since) return DestinationCondition::down;
+  if (!run_.shared) return DestinationCondition::up;
   return is_failing() ? DestinationCondition::failing : DestinationCondition::suspect;
 }
 
 Timestamp FlowControl::next_try_time(const FlowSettings& settings) const noexcept {
-  return std::max({pause_end_, retry_after_end_, is_limiting_retries(settings) ? next_retry_round_ : Timestamp{}});
+  return std::max({trouble_.pause_end, trouble_.retry_after_end,
+                   is_limiting_retries(settings) ? streak_.next_retry_round : Timestamp{}});
 }
 
 std::optional<Timestamp> FlowControl::last_delivery_time() const noexcept {
-  return last_delivery_.sequence_number != 0 ? std::optional(last_delivery_.time) : std::nullopt;
+  return deliveries_.last.sequence_number != 0 ? std::optional(deliveries_.last.time) : std::nullopt;
 }
 
 bool FlowControl::is_healthy_and_unlimited() const noexcept {
-  return !has_last_attempt_failed() && !failure_run_ && ramp_claim_size_ == kUnlimited && rate_limit_ == kNoLimit &&
-         concurrency_limit_ == kNoLimit;
+  return !has_last_attempt_failed() && !run_.shared && ramp_claim_size_ == kUnlimited && rate_.limit() == kNoLimit &&
+         concurrency_.limit() == kUnlimited;
+}
+
+std::size_t FlowControl::starts_allowed_within(Duration time) const noexcept {
+  return rate_.limit() == kNoLimit ? kUnlimited : 1 + static_cast<std::size_t>(rate_.limit() * Seconds{time}.count());
+}
+
+void FlowControl::report_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const {
+  if (rate_.limit() != kNoLimit)
+    limits.push_back({endpoint, "overloaded", static_cast<std::size_t>(std::lround(rate_.limit()))});
+  if (concurrency_.limit() != kUnlimited) limits.push_back({endpoint, concurrency_.reason(), concurrency_.limit()});
 }
 
 }  // namespace waybill

@@ -10,14 +10,14 @@
 //  1. A failure first delays only its own event, by the retry delay or the Retry-After. Events that were never tried do
 //     not wait for it.
 //  2. New events are held back only if the endpoint can't be reached, or refuses them (429, 401, a redirect). An
-//     unreachable endpoint is probed with one event after each pause. After 16 refusals in a row there is a pause, and
-//     then a larger round of events is tried.
+//     unreachable endpoint is probed with one event after each pause. From the 16th refusal in a row, each begins a
+//     pause. The oldest events may all be bad, so after that or a timeout, every second claim takes the newest ones.
 //  3. Retries get a quarter of the slots, and each successful retry makes room for two more. After 16 failures in a
-//     row, or while the endpoint is down, only a few retries are sent after each pause. One delivery releases all of
-//     them, and the pauses are left out for as long as retries get another error than they had.
-//  4. Two limits adapt, like the congestion window of TCP: overload cuts a limit, and answers raise it. The rate is cut
-//     when the endpoint says that it is overloaded. The concurrency is cut when requests queue up there, or when
-//     raising the load has brought the endpoint down. It starts low, and rises as far as the answers' times allow.
+//     row, or while the endpoint is down, only a round of five is sent after each pause: the newest, and four drawn by
+//     chance. One delivery releases all of them.
+//  4. Two limits adapt (flow_limits.hpp). The rate is limited when a third of the first tries are refused as too many.
+//     The concurrency is cut when requests queue up or time out, or when raising the load has brought the endpoint
+//     down. It starts low, and rises as far as the answers' times allow.
 //  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //
@@ -26,52 +26,33 @@
 //  1. The HTTP transport (http_outcome.cpp) reports the outcome `unavailable` with the Retry-After and three flags:
 //     `never_counts` (it must cost no attempt), `in_doubt` (it may concern only this event) and `overloaded`.
 //  2. Window::end() frees the slot. If aggregates are ordered, the later events of the same aggregate go back to the
-//     store unsent. Throttle::end() passes the outcome on at once, and it arrives in note_failure() of this class.
-//  3. note_overload() cuts the endpoint's rate, usually to 70%, unless the Retry-After is longer than 2 seconds or the
-//     endpoint has never delivered. Throttle::try_begin() spaces the following requests by that rate.
+//     store unsent. Gate::end() passes the outcome on at once, and it arrives in note_failure() of this class.
+//  3. note_overload() tells the endpoint's AdaptiveRate, unless the event is a retry or the Retry-After is longer than
+//  2
+//     seconds. If that limits the rate, Gate::begin() spaces the following requests by it.
 //  4. If other events are being delivered, the endpoint stays up. If none was delivered in the last second, or this is
 //     the 16th refusal in a row, count_ambiguous_failure() marks it as down. All retries then wait for the Retry-After
 //     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
-//  5. In the relay's next step, OutcomeSettler::settle_without_attempt() has the event stored as failed with an
-//     unchanged `retry_count`. So no number of 429s makes an event dead. uncharged_retry_delay() gives its due time:
-//     after the Retry-After or a retry delay of up to 5 seconds, whichever is longer. The Retry-After of an endpoint
-//     that is down stays in memory instead, where `waybill try` can overrule it.
+//  5. In the relay's next step, cost_of() has the event stored as failed with an unchanged `retry_count`. So no number
+//     of 429s makes an event dead. It is due after the Retry-After or a retry delay of up to 5 seconds, whichever is
+//     longer. The Retry-After of an endpoint that is down stays in memory instead, where `waybill try` can overrule it.
 //  6. When the event is due, a claim takes it again, as far as claim_limit() and retry_limit() allow.
 //  7. If it gets another 429 although other events were delivered in between, track_refusal() concludes that the
 //     refusal is specific to this event. The event then waits alone, 1.5 times as long each time, up to 5 minutes (or
-//     for a longer Retry-After). Such a refusal neither cuts the rate nor counts towards a pause.
+//     for a longer Retry-After). Such a refusal does not count towards a pause.
 //  8. The next delivery ends the condition `down` and releases all retries. Each delivery raises the rate a little,
 //     until the limit is gone.
 
 #include <algorithm>
 #include <array>
-#include <limits>
-#include <set>
 #include <unordered_map>
 
-#include "flow_constants.hpp"
+#include "flow/flow_limits.hpp"
 #include "waybill/destination_condition.hpp"
 #include "waybill/endpoint_breakers.hpp"
 #include "waybill/retry_policy.hpp"
 
 namespace waybill {
-
-inline constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max();
-
-/// A point in the flow control's time, which never goes back. The `sequence_number` rises with each moment, so it also
-/// orders things that happen at the same time. The number 0 means "never".
-struct SequencedTime {
-  Timestamp time{};
-  std::uint64_t sequence_number{0};
-};
-
-/// The circumstances in which one delivery began. FlowControl needs them to interpret the outcome.
-struct DeliveryStart {
-  SequencedTime started_at{};
-  std::size_t in_flight_count{1};        ///< The number of deliveries under way then, including this one.
-  std::size_t sender_slots{kUnlimited};  ///< The most deliveries that the sender can have under way.
-  bool supports_pacing{false};           ///< The sender can keep to a rate. One that sends whole batches can't.
-};
 
 /// The settings of the flow control, which come from the route.
 struct FlowSettings {
@@ -80,10 +61,6 @@ struct FlowSettings {
   Duration timeout{0};                       ///< The timeout of one delivery. With 0, queueing is not detected.
   Duration clock_offset{0};                  ///< How far the flow control's time is ahead of the store's.
   bool limits_retries_after_streak{true};    ///< See DestinationFlow::settings_for_whole_destination().
-
-  /// Returns whether the first requests are few, until answers have shown how many the endpoint can take.
-  [[nodiscard]] bool starts_slowly() const { return timeout > Duration{0}; }
-  [[nodiscard]] bool is_near_timeout(Duration took) const { return timeout > Duration{0} && took > timeout / 2; }
 };
 
 /// What was known of the destination when an event was claimed.
@@ -128,12 +105,16 @@ class FlowControl {
   /// uses up the extra room that successful retries have earned.
   [[nodiscard]] std::size_t take_retry_allowance(std::size_t slots, std::size_t held) noexcept;
   /// Returns how many deliveries may be under way at once, or kUnlimited.
-  [[nodiscard]] std::size_t concurrency_limit() const noexcept;
+  [[nodiscard]] std::size_t concurrency_limit() const noexcept { return concurrency_.limit(); }
   /// Returns how many deliveries the current rate allows within `time`, or kUnlimited.
   [[nodiscard]] std::size_t starts_allowed_within(Duration time) const noexcept;
   /// Returns the earliest time at which the rate and the slow start allow one more delivery beside those `under_way`.
-  [[nodiscard]] Timestamp next_send_time(std::size_t under_way) const noexcept;
-  [[nodiscard]] Timestamp pause_end() const noexcept { return pause_end_; }
+  [[nodiscard]] Timestamp next_send_time(std::size_t under_way) const noexcept {
+    return std::max(rate_.next_send_time(), concurrency_.next_send_time(under_way));
+  }
+  /// Returns whether the oldest new events may all be bad, and would hold up good ones.
+  [[nodiscard]] bool doubts_oldest_events(Timestamp now) const noexcept { return now < oldest_in_doubt_until_; }
+  [[nodiscard]] Timestamp pause_end() const noexcept { return trouble_.pause_end; }
   /// Returns when the next round of retries may go, or nullopt if they wait for none.
   [[nodiscard]] std::optional<Timestamp> next_retries_at(Timestamp now, const FlowSettings& settings) const noexcept;
   /// Returns the end of a Retry-After that the event got while the endpoint was down, and forgets it. The caller must
@@ -154,6 +135,9 @@ class FlowControl {
   /// Records that the receiver has answered, which ends a pause. It is also called on the whole destination when one of
   /// its endpoints has answered with a refusal.
   void note_answer(const DeliveryStart& tried, SequencedTime now) noexcept;
+  /// Lets the rate hear of a refused first try. It is also called on the whole destination for one of its endpoints.
+  void note_overload(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
+                     SequencedTime now) noexcept;
   /// Call it before each claim. It ends the condition `down` if a probe has long been due and no event was there for
   /// it.
   void note_claim(Timestamp now, const FlowSettings& settings) noexcept;
@@ -174,16 +158,16 @@ class FlowControl {
   // Views.
 
   [[nodiscard]] DestinationCondition condition() const noexcept;
-  [[nodiscard]] bool is_failing() const noexcept { return failure_run_ && failure_run_->is_failing; }
-  [[nodiscard]] std::optional<Timestamp> down_since() const noexcept { return down_since_; }
+  [[nodiscard]] bool is_failing() const noexcept { return run_.shared && run_.shared->is_failing; }
+  [[nodiscard]] std::optional<Timestamp> down_since() const noexcept { return trouble_.down_since; }
   /// Returns when the current pause, Retry-After and wait for a round of retries are all over.
   [[nodiscard]] Timestamp next_try_time(const FlowSettings& settings) const noexcept;
   /// Returns how often the endpoint has gone down, or a probe has found it still down.
   [[nodiscard]] std::uint64_t outage_count() const noexcept { return outage_count_; }
   /// Returns whether events are sent one at a time, as probes.
-  [[nodiscard]] bool is_probing() const noexcept { return probe_reason_ != ProbeReason::none; }
-  [[nodiscard]] bool is_unreachable() const noexcept { return probe_reason_ == ProbeReason::after_unreachable; }
-  [[nodiscard]] bool has_last_attempt_failed() const noexcept { return failure_streak_ > 0 || down_since_; }
+  [[nodiscard]] bool is_probing() const noexcept { return trouble_.probe_reason != ProbeReason::none; }
+  [[nodiscard]] bool is_unreachable() const noexcept { return trouble_.probe_reason == ProbeReason::after_unreachable; }
+  [[nodiscard]] bool has_last_attempt_failed() const noexcept { return streak_.failures > 0 || trouble_.down_since; }
   [[nodiscard]] std::optional<Timestamp> last_delivery_time() const noexcept;
   /// Appends the rate and the concurrency to `limits`, each only if it is lowered.
   void report_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const;
@@ -193,13 +177,13 @@ class FlowControl {
   // The run of failures, which relays share through the store.
 
   /// Returns the failures since the last delivery, or nullopt if there are none.
-  [[nodiscard]] const std::optional<FailureRun>& failure_run() const noexcept { return failure_run_; }
+  [[nodiscard]] const std::optional<FailureRun>& failure_run() const noexcept { return run_.shared; }
   /// Returns whether the run is more than a stray error.
   [[nodiscard]] bool is_failure_run_lasting() const noexcept {
-    return failure_run_ && (failure_run_->is_failing || has_failed_retry_);
+    return run_.shared && (run_.shared->is_failing || run_.has_failed_retry);
   }
   /// Returns whether the run is recorded in the store.
-  [[nodiscard]] bool is_failure_run_stored() const noexcept { return is_failure_run_stored_; }
+  [[nodiscard]] bool is_failure_run_stored() const noexcept { return run_.is_stored; }
   /// Returns whether `run` is over: since it began, an event was delivered or no failed event was left.
   [[nodiscard]] bool is_failure_run_over(const FailureRun& run) const noexcept;
   /// Returns whether a probe is overdue, so that no event may be left for one.
@@ -219,13 +203,32 @@ class FlowControl {
     unsigned repeated_refusals{0};             ///< See repeated_refusals_of().
     Timestamp not_before{};                    ///< See take_retry_after().
   };
-  /// A possible outage. It begins when an event finds the endpoint unavailable, and ends when a later request gets an
-  /// answer. If the relay was raising the load when it began, the load has probably caused it.
-  struct PossibleOutage {
-    SequencedTime started_at{};
-    std::size_t in_flight_at_start{0};  ///< It is 0 unless the load was being raised at that time.
-    Duration length{0};                 ///< Counted from the start of the first delivery that failed.
-    Timestamp ended_at{};
+  /// The failures since the last delivery. A failure is not counted if another event was delivered while it was under
+  /// way.
+  struct Streak {
+    std::size_t failures{0};
+    Timestamp started_at{};
+    Timestamp last_failure_at{};
+    Timestamp next_retry_round{};  ///< When the next round of retries may be sent.
+  };
+  /// The run of failures that relays share, and what this one knows of it besides.
+  struct Run {
+    std::optional<FailureRun> shared{};
+    std::array<std::optional<std::int64_t>, 2> first_event_ids{};  ///< Its first different events.
+    bool has_failed_retry{false};
+    bool is_stored{false};
+  };
+  /// What holds events back while the endpoint gives no answer but refusals. Any other answer ends all of it.
+  struct Trouble {
+    std::optional<Timestamp> down_since{};
+    std::size_t ambiguous_failures{0};  ///< See count_ambiguous_failure().
+    ProbeReason probe_reason{ProbeReason::none};
+    Timestamp pause_end{};
+    /// The SequencedTime::sequence_number of the pause's start. Requests from before it are no probes.
+    std::uint64_t pause_start_seq{0};
+    Timestamp retry_after_end{};
+    Timestamp probe_deadline{};                  ///< The probe under way keeps other events out until then at most.
+    std::optional<Timestamp> probe_due_since{};  ///< Since then a probe has been due, and no event was sent.
   };
 
   void note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now, const FlowSettings& settings);
@@ -234,8 +237,6 @@ class FlowControl {
   /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
   /// has failed in this way before, and other events were delivered in between.
   [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now);
-  /// Returns whether the event has last failed with an error that has lasted, and now fails with another one.
-  [[nodiscard]] bool track_lasting_error(const Event& event, const Outcome& outcome);
   /// Returns how many attempts a failure costs: none, one, or all that are left.
   [[nodiscard]] std::int32_t attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
                                                 const FlowSettings& settings) const;
@@ -261,88 +262,25 @@ class FlowControl {
   /// Holds back all events for a pause, after which they are sent one at a time until the endpoint answers.
   void begin_pause(ProbeReason probes, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                    const FlowSettings& settings);
-  void end_pause() noexcept;
   [[nodiscard]] Timestamp next_retry_round_time() const noexcept {
-    return std::max(next_retry_round_, retry_after_end_);
+    return std::max(streak_.next_retry_round, trouble_.retry_after_end);
   }
   /// Returns whether retries are sent only in small rounds, with a pause between the rounds.
   [[nodiscard]] bool is_limiting_retries(const FlowSettings& settings) const noexcept;
 
-  [[nodiscard]] bool has_queued_at_receiver(const DeliveryStart& tried, Duration took,
-                                            const FlowSettings& settings) const noexcept;
-  /// Returns the rate that the sender would reach with all its slots. A limit above that has no effect.
-  [[nodiscard]] double max_sender_rate(const DeliveryStart& tried) const noexcept;
-  /// Cuts the rate after an answer such as 429 or 503. `repeats` is 0 unless the refusal is specific to the event.
-  void note_overload(unsigned repeats, const DeliveryStart& tried, SequencedTime now) noexcept;
-  [[nodiscard]] double recent_deliveries(Timestamp now) const noexcept;
-  /// Raises the rate a little after an answer. A limit that the sender can't reach is dropped.
-  void raise_rate(const DeliveryStart& tried) noexcept;
-  /// Fits the concurrency and the slow start to the time that an answer has taken.
-  void adapt_concurrency(const DeliveryStart& tried, Timestamp now, const FlowSettings& settings) noexcept;
-  /// Lowers the concurrency to `most`, unless it is lower already. `reason` is shown to operators.
-  void cut_concurrency(double most, const char* reason) noexcept;
-  void begin_possible_outage(const DeliveryStart& tried, SequencedTime now) noexcept;
-  /// Call it for each answer. `shows_outage` says that this answer puts the earlier failures down to the endpoint and
-  /// not to their events, as when an event that had failed gets one now.
-  void end_possible_outage(bool shows_outage, const DeliveryStart& tried, SequencedTime now) noexcept;
-  [[nodiscard]] bool has_just_recovered(Timestamp now) const noexcept;
-
-  static constexpr double kNoLimit = std::numeric_limits<double>::infinity();
-
-  // The last deliveries.
-  SequencedTime last_delivery_{};
-  double decaying_deliveries_{0};          ///< A count of deliveries that decays by the factor e each second.
-  Timestamp latest_success_start_{};       ///< The latest start among all successful deliveries.
-  Duration min_latency_{Duration::max()};  ///< The shortest time in which the endpoint has ever answered.
-  Duration min_latency_since_idle_{Duration::max()};  ///< The quickest delivery since the endpoint was last idle.
-
-  // The failures since the last delivery. A failure is not counted if another event was delivered while it was under
-  // way.
-  std::size_t failure_streak_{0};
-  std::size_t ambiguous_failures_{0};  ///< See count_ambiguous_failure().
-  std::size_t timeout_streak_{0};
-  Timestamp streak_started_at_{};
-  Timestamp last_failure_at_{};
-  Timestamp next_retry_round_{};          ///< When the next round of retries may be sent.
-  std::size_t earned_retry_credits_{0};   ///< Extra retries for the next claim: two for each that has succeeded.
-  std::set<std::string> lasting_errors_;  ///< See track_lasting_error().
+  RecentDeliveries deliveries_;
+  Streak streak_;
+  Run run_;
+  Trouble trouble_;
+  AdaptiveRate rate_;
+  AdaptiveConcurrency concurrency_;
   std::unordered_map<std::int64_t, RefusedEvent> refused_events_;  ///< The key is the event's id.
-  /// The SequencedTime::sequence_number at which a refused event was last delivered.
-  std::uint64_t last_refused_event_success_seq_{0};
-  std::optional<FailureRun> failure_run_;
-  std::array<std::optional<std::int64_t>, 2> first_failed_event_ids_{};  ///< The run's first different events.
-  bool has_failed_retry_{false};
-  bool is_failure_run_stored_{false};
-  Timestamp failure_run_cutoff_{};  ///< Runs that began before this time are over. See is_failure_run_over().
-
-  // Pauses and probes.
-  std::optional<Timestamp> down_since_;
+  std::size_t earned_retry_credits_{0};  ///< Extra retries for the next claim: two for each that has succeeded.
+  Timestamp failure_run_cutoff_{};       ///< Runs that began before this time are over. See is_failure_run_over().
   std::uint64_t outage_count_{0};
-  ProbeReason probe_reason_{ProbeReason::none};
-  Timestamp pause_end_{};
-  /// The SequencedTime::sequence_number of the pause's start. Requests from before it are no probes.
-  std::uint64_t pause_start_seq_{0};
-  std::size_t refusal_pause_threshold_{0};  ///< The number of refusals in a row at which the next pause begins.
-  Timestamp retry_after_end_{};
-  Timestamp probe_deadline_{};                ///< The probe under way keeps other events out until then at most.
-  std::optional<Timestamp> probe_due_since_;  ///< Since then a probe has been due, and no event was sent.
-  std::size_t ramp_claim_size_{kUnlimited};   ///< The size of claims after a pause. It doubles with each round trip.
-  std::uint64_t last_ramp_seq_{0};            ///< When it last doubled. Only a later request doubles it again.
-
-  // The limits.
-  double rate_limit_{kNoLimit};         ///< In deliveries a second.
-  std::uint64_t last_rate_cut_seq_{0};  ///< Only a request that began after this can cause another cut.
-  Timestamp next_send_at_{};
-  double concurrency_limit_{kNoLimit};
-  const char* concurrency_reason_{""};
-  Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.
-  std::size_t sender_slots_{kUnlimited};
-  /// The highest load that an answer has shown to be safe. While the endpoint is down, each failure adds one.
-  double slow_start_limit_{flow_constants::kInitialConcurrency};
-  Timestamp awaiting_answer_since_{};  ///< The last answer, or the start of the first request after an idle time.
-  Duration last_latency_{0};
-  std::optional<PossibleOutage> possible_outage_;
-  PossibleOutage last_outage_;
+  Timestamp oldest_in_doubt_until_{};
+  std::size_t ramp_claim_size_{kUnlimited};  ///< The size of claims after a pause. It doubles with each round trip.
+  std::uint64_t last_ramp_seq_{0};           ///< When it last doubled. Only a later request doubles it again.
 };
 
 }  // namespace waybill

@@ -99,6 +99,8 @@ Gate::Pass Gate::admit(std::size_t most, const WindowOccupancy& use, Timestamp n
   if (shared.type_filter)
     pass.endpoints_ = shared.type_filter->limits_for_claim(pass.endpoints_.get(), time - clock_offset_);
   pass.retries_ = shared.flow.retry_limits_for_claim(use, time, settings);
+  pass.doubts_oldest_ = shared.flow.doubts_oldest_events(time);
+  pass.has_probes_ = shared.flow.has_round_of_retries(time, settings);
   pass.gate_ = this;
   pass.number_ = shared.stamp(time).sequence_number;
   shared.rate.take(pass.events_);
@@ -117,6 +119,8 @@ Gate::Pass& Gate::Pass::operator=(Pass&& other) noexcept {
   std::swap(events_, other.events_);
   std::swap(number_, other.number_);
   std::swap(single_, other.single_);
+  std::swap(doubts_oldest_, other.doubts_oldest_);
+  std::swap(has_probes_, other.has_probes_);
   std::swap(endpoints_, other.endpoints_);
   std::swap(retries_, other.retries_);
   return *this;

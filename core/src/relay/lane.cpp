@@ -168,6 +168,10 @@ Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
   request.limit = std::max(request.limit, pass.events());
   request.max_bytes = free.bytes;
   request.probe = request.probe && pass.events() == 1 && route_.gate->is_down();
+  // Without a backlog, any claim takes the newest events too.
+  took_newest_ = pass.doubts_oldest() && store_may_have_more_ && !took_newest_;
+  request.newest_first = request.newest_first || took_newest_;
+  if (pass.has_probes()) request.probe_seed = ++probe_rounds_ + static_cast<std::uint64_t>(context_.random() * 0x1p52);
   return pass;
 }
 

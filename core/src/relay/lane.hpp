@@ -147,7 +147,9 @@ class Lane {
   /// for nothing, and the next claim would often do the same. So each such event lowers the bound by 1, and each event
   /// that is sent raises it by a half. In the long run, at most a third of the claimed events are wasted.
   double waste_limit_{static_cast<double>(options_.claim.limit)};
-  bool was_delivery_forbidden_{false};         ///< RelayOptions::may_deliver has forbidden the last claim.
+  bool took_newest_{false};             ///< The last claim had ClaimRequest::newest_first.
+  std::uint64_t probe_rounds_{0};       ///< It makes the draws differ even for a caller that has no chance to give.
+  bool was_delivery_forbidden_{false};  ///< RelayOptions::may_deliver has forbidden the last claim.
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.
   bool store_may_have_more_{true};
   bool are_deliveries_slow_{false};

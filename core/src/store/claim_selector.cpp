@@ -15,6 +15,8 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
+#include <random>
 #include <set>
 
 #include "waybill/detail/claim_selection.hpp"
@@ -100,6 +102,20 @@ struct UsableCandidates {
 };
 
 }  // namespace
+
+std::vector<std::size_t> draw_probes(std::span<const std::int64_t> ids, std::uint64_t seed) {
+  constexpr std::size_t kProbes = 5;
+  if (ids.empty()) return {};
+  std::mt19937_64 chance(seed);
+  std::vector<std::size_t> places(ids.size());
+  std::iota(places.begin(), places.end(), std::size_t{0});
+  std::iter_swap(places.begin(), places.begin() + (std::max_element(ids.begin(), ids.end()) - ids.begin()));
+  const std::size_t count = std::min(kProbes, ids.size());
+  for (std::size_t at = 1; at < count; ++at) std::swap(places[at], places[at + chance() % (ids.size() - at)]);
+  places.resize(count);
+  std::swap(places.front(), places[chance() % count]);
+  return places;
+}
 
 class ClaimSelector::Impl {
  public:

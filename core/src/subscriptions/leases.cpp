@@ -283,6 +283,7 @@ void LeaseUpdater::add_plan_if_admitted(const DueSubscription& one, std::vector<
   // The last claim met deliveries that must wait, and made them held. If only `most` were examined, a window with
   // little room would need many transactions to get past the rest of them.
   if (worker.examines_full_batch) request.limit = std::max(lane->options().claim.limit, kMinRowsExamined);
+  if (request.newest_first) request.limit = std::max(request.limit, kMaxDeliveriesSearched);
   InFlightDeliveries under_way(request.ordering, worker.aggregate_cache);
   if (open)
     for (const HeldDelivery& row : pending_change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
@@ -331,7 +332,8 @@ void LeaseUpdater::choose_candidates(std::vector<ClaimPlan>& plans, SharedSlots&
         txn_.progress(plan.due_subscription.id)->policy_attempt_limit != attempts)
       txn_.edit_progress(plan.due_subscription.id).policy_attempt_limit = attempts;
     const DeliveryQueue::ClaimRound turn{worker.claim_count++,
-                                         make_postponement(worker.gate(), plan.request.routes.front(), txn_.now)};
+                                         make_postponement(worker.gate(), plan.request.routes.front(), txn_.now),
+                                         plan.max_deliveries};
     const auto& candidates =
         plan.candidate_set
             .emplace(plan.queue.choose_candidates(plan.request, turn, plan.in_flight, std::move(fronts[at])))

@@ -25,6 +25,10 @@
 
 namespace waybill::subscribed {
 
+/// For ClaimRequest::newest_first and probe_seed, a claim looks at the first so many deliveries of a kind. They are
+/// fewer than for a route, because their aggregates are known only from their events.
+inline constexpr std::size_t kMaxDeliveriesSearched = 1000;
+
 /// Caches the events that the claims of one transaction read.
 class EventCache {
  public:
@@ -80,6 +84,7 @@ class DeliveryQueue {
   struct ClaimRound {
     std::uint64_t number{0};      ///< It counts the subscription's claims, for claim_shares().
     Postponement postponement{};  ///< It is set while single endpoints have limits.
+    std::size_t most{SIZE_MAX};   ///< The claim will take no more than this, whatever its request lets it examine.
   };
 
   struct Candidate {

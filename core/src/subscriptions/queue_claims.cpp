@@ -7,6 +7,7 @@
 #include "fan_out.hpp"
 #include "queue.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/claim_selection.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -23,6 +24,32 @@ bool try_take_quota(EndpointQuota& quota, const HeldDelivery& row, const Event& 
   if (!quota.allows(event)) return false;
   quota.take();
   return true;
+}
+
+/// Keeps the last `most` of the queued deliveries that follow no other of them.
+void keep_newest(Tables& tables, std::vector<Tables::Queued>& queued, std::size_t most, Ordering ordering) {
+  if (ordering == Ordering::aggregate) {
+    Ids ids;
+    for (const Tables::Queued& one : queued) ids.push_back(one.event);
+    EventCache without_payloads(tables, EventCache::ReadMode::events);
+    const std::vector<const Event*> events = without_payloads.read(ids, 0);
+    std::unordered_set<Id> aggregates;
+    std::size_t kept = 0;
+    for (std::size_t at = 0; at < events.size(); ++at)
+      if (events[at] == nullptr || aggregates.insert(aggregate_key(*events[at])).second) queued[kept++] = queued[at];
+    queued.resize(kept);
+  }
+  queued.erase(queued.begin(), queued.end() - static_cast<std::ptrdiff_t>(std::min(most, queued.size())));
+}
+
+/// Moves the probes to the front of the due deliveries.
+void put_probes_first(std::vector<HeldDelivery>& due, std::uint64_t seed) {
+  const std::vector<std::size_t> probes = draw_probes(event_ids_of_rows(due), seed);
+  std::vector<HeldDelivery> sorted;
+  for (const std::size_t at : probes) sorted.push_back(std::move(due[at]));
+  for (std::size_t at = 0; at < due.size(); ++at)
+    if (std::find(probes.begin(), probes.end(), at) == probes.end()) sorted.push_back(std::move(due[at]));
+  due = std::move(sorted);
 }
 
 /// Returns the row of a delivery whose event is scheduled for later. It ages from that time.
@@ -188,12 +215,14 @@ std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest&
                                                              ClaimedDeliveries& claim) {
   EndpointQuota quota(request.routes);
   if (!quota.limits()) return under_way.read_due_deliveries(tables_, subscription_id_, txn_.now, most);
+  const std::size_t besides = request.probe_seed != 0 ? kMaxDeliveriesSearched : 2 * kMaxDueWaitingForGate;
   std::vector<HeldDelivery> rows =
-      under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, most + 2 * kMaxDueWaitingForGate);
+      under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, most + besides);
   const auto later =
       std::find_if(rows.begin(), rows.end(), [&](const HeldDelivery& row) { return row.due > txn_.now; });
   if (later != rows.end()) claim.next_due = later->due;
   rows.erase(later, rows.end());
+  if (request.probe_seed != 0) put_probes_first(rows, request.probe_seed);
   // The events are needed only for limits on single endpoints. Otherwise the blank event `any` stands in for all.
   EventCache without_payloads(tables_, EventCache::ReadMode::events);
   const std::vector<const Event*> events =
@@ -247,6 +276,12 @@ DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest&
     claim.next_due = first;
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
   claim.may_have_more = front.has_more;
+  // Held deliveries are left to the next claim, since they may follow the queued ones that this one passes over.
+  if (request.newest_first && queued.size() > turn.most) {
+    keep_newest(tables_, queued, turn.most, request.ordering);
+    due.clear();
+    claim.may_have_more = true;
+  }
   if (!due.empty()) {
     const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn.number);
     const std::size_t most =

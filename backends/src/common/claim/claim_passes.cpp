@@ -20,6 +20,12 @@
 #include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
+namespace {
+
+/// The ids of an existing table may be unsigned.
+std::int64_t id_before(std::int64_t id) { return static_cast<std::int64_t>(static_cast<std::uint64_t>(id) - 1); }
+
+}  // namespace
 
 void ClaimPasses::start_over() noexcept {
   retry_scan_ = scheduled_scan_ = DueTimeScanState{};
@@ -65,8 +71,9 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   reset_cursors_if_changed(request);
   quota_ = EndpointQuota(request.routes);
   budget_ = ClaimBudget(request);
-  constrained_ =
-      request.ordering != Ordering::none || !accepts_all(request.routes) || !rows_to_skip_->skipped_ids.empty();
+  has_drawn_probes_ = false;
+  constrained_ = request.newest_first || request.probe_seed != 0 || request.ordering != Ordering::none ||
+                 !accepts_all(request.routes) || !rows_to_skip_->skipped_ids.empty();
   takes_new_ = scope_of(request) == ClaimRestriction::Scope::all;
   for (DueTimeScanState* timed : {&retry_scan_, &scheduled_scan_}) timed->has_more = timed->is_exhausted = false;
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, claim_count_++);
@@ -77,6 +84,7 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
     claim_by_due_time(Source::scheduled, std::min(shares.scheduled, left()));
   }
   budget_.begin_new();
+  if (takes_new_ && request.newest_first) claim_newest();
   // take_new() returns false if no further rows may be locked after the new events.
   if (!takes_new_ || take_new()) fill_unused_share(0);
   if (retry_scan_.has_more || scheduled_scan_.has_more || budget_.whole().spent()) result_.more = true;
@@ -88,6 +96,8 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
 void ClaimPasses::claim_by_due_time(Source source, std::size_t most) {
   DueTimeScanState& timed = source == Source::retries ? retry_scan_ : scheduled_scan_;
   if (source == Source::retries) most = std::min(most, quota_.retries_left());
+  if (source == Source::retries && most != 0 && request_->probe_seed != 0 && !std::exchange(has_drawn_probes_, true))
+    most -= claim_probes(most);
   const bool follows = source == Source::scheduled && request_->ordering == Ordering::aggregate;
   if (follows) most -= claim_after_settled_heads(most);
   if (most == 0 || timed.is_exhausted) return;
@@ -103,6 +113,30 @@ void ClaimPasses::claim_by_due_time(Source source, std::size_t most) {
     timed = {{}, false, timed.resume_position.id != 0 || walk.passed == 0};
   else if (walk.passed >= kQuantum)
     timed = {walk.last, true, false};
+}
+
+// Each walk begins just before a drawn event, so it takes the next one if that is blocked.
+std::size_t ClaimPasses::claim_probes(std::size_t most) {
+  const std::vector<Place> due = list_due_retries(kMaxEventsSearched);
+  std::vector<std::int64_t> ids;
+  for (const Place& one : due) ids.push_back(one.id);
+  const std::size_t before = result_.events.size();
+  quota_.ask_for_retries(true);
+  for (const std::size_t at : draw_probes(ids, request_->probe_seed))
+    if (result_.events.size() - before < most && left() > 0)
+      (void)walk_timed(Source::retries, {due[at].time, id_before(ids[at])}, 1);
+  quota_.ask_for_retries(false);
+  return result_.events.size() - before;
+}
+
+// The cursor does not learn of these walks, and the passes that follow fill the rest of the claim as usual.
+void ClaimPasses::claim_newest() {
+  if (left() == 0) return;
+  const std::vector<std::int64_t> ids = list_new_events(kMaxEventsSearched);
+  for (std::size_t tried = 1; tried <= std::min(ids.size(), kMaxNewestTried) && left() > 0; ++tried) {
+    const std::int64_t id = ids[ids.size() - tried];
+    if (request_->ordering == Ordering::none || follow({&id, 1}, kNoEnd, 1) == 0) (void)walk(id_before(id), id, 1);
+  }
 }
 
 // Claims the events that follow settled costly heads in their aggregates, and returns how much of `most` that has used.

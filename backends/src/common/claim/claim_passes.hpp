@@ -105,6 +105,9 @@ class ClaimPasses : protected NewEventCursor::RowScanner {
   virtual TimedWalk walk_timed(Source source, Place from, std::size_t most) = 0;
   /// Fills the rest of the batch with new events. Returns false if no other event may be locked after them.
   virtual bool take_new() = 0;
+  /// These two list the first `most` due retries and new events, blocked or not, and claim nothing.
+  virtual std::vector<Place> list_due_retries(std::size_t most) = 0;
+  virtual std::vector<std::int64_t> list_new_events(std::size_t most) = 0;
   /// Takes the new events among these, and does none of the other passes.
   virtual void take_listed(std::span<const std::int64_t> ids) = 0;
   /// Completes the result with the times at which to claim again.
@@ -114,6 +117,10 @@ class ClaimPasses : protected NewEventCursor::RowScanner {
 
   void reset_cursors_if_changed(const ClaimRequest& request);
   void claim_by_due_time(Source source, std::size_t most);
+  /// Implements ClaimRequest::probe_seed. Returns how much of the room `most` it has used.
+  std::size_t claim_probes(std::size_t most);
+  /// Implements ClaimRequest::newest_first.
+  void claim_newest();
   /// Continues with the aggregates whose costly heads were settled. Returns how much of the room `most` it has used.
   std::size_t claim_after_settled_heads(std::size_t most);
   /// Remembers the result's events from index `first` on as costly heads.
@@ -121,7 +128,8 @@ class ClaimPasses : protected NewEventCursor::RowScanner {
 
   RefusedRowState* rows_to_skip_{nullptr};
   std::uint64_t claim_count_{0};
-  ClaimRequest last_request_;  ///< The cursors hold as long as claims have these routes, order and partitions.
+  bool has_drawn_probes_{false};  ///< The running claim has called claim_probes().
+  ClaimRequest last_request_;     ///< The cursors hold as long as claims have these routes, order and partitions.
   std::uint64_t seen_recovery_count_{0};
   std::size_t open_endpoint_count_{0};
   DueTimeScanState retry_scan_;

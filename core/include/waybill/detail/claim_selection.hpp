@@ -18,6 +18,15 @@ namespace waybill {
   return passed >= 64 && passed >= 8 * taken;
 }
 
+/// For ClaimRequest::newest_first and probe_seed, a store looks at the first so many events of a kind.
+inline constexpr std::size_t kMaxEventsSearched = 10'000;
+/// Of those, it tries so many of the newest for a claim with `newest_first`.
+inline constexpr std::size_t kMaxNewestTried = 32;
+
+/// Returns the places of the probes among these ids of due retries: the newest, and four drawn by chance. Their order
+/// is drawn too, since a small claim takes only the first, and the newest event may be a bad one.
+[[nodiscard]] std::vector<std::size_t> draw_probes(std::span<const std::int64_t> ids, std::uint64_t seed);
+
 /// Collects the events of one claim, pass by pass; changes nothing. Lives within one call.
 ///
 /// The `Table` holds the events and their indexes. It is that of the in-memory store, or the front of the backlog that
@@ -55,6 +64,7 @@ class Selection {
   void take_due(const IdsByTime& candidates, std::size_t quota) {
     lending_ ? budget_.begin_lending() : budget_.begin_share(quota);
     if (&candidates == &table_.retries()) quota = std::min(quota, endpoints_.retries_left());
+    if (&candidates == &table_.retries() && request_.probe_seed != 0 && quota != 0) quota -= take_probes(quota);
     const bool follows = &candidates == &table_.scheduled() && request_.ordering == Ordering::aggregate;
     const std::size_t before = taken_.size();
     std::size_t passed = 0;
@@ -70,6 +80,24 @@ class Selection {
     }
   }
 
+  std::size_t take_probes(std::size_t most) {
+    std::vector<std::int64_t> due;
+    for (const auto& [time, id] : table_.retries()) {
+      if (time > now_ || due.size() == kMaxEventsSearched) break;
+      due.push_back(id);
+    }
+    std::size_t count = 0;
+    for (const std::size_t at : draw_probes(due, request_.probe_seed))
+      if (count < most && !full() && take(due[at])) ++count;
+    return count;
+  }
+
+  void take_newest() {
+    std::size_t tried = 0;
+    for (auto id = table_.fresh().rbegin(); id != table_.fresh().rend() && !full() && tried++ < kMaxNewestTried; ++id)
+      (void)(request_.ordering == Ordering::aggregate ? take_head_beside(*id) : take(*id));
+  }
+
   /// Takes the next event of this one's aggregate, if that is pending and due.
   bool take_head_beside(std::int64_t id) {
     const Event* head = table_.find(head_of(table_.unsettled_beside(id)));
@@ -80,6 +108,7 @@ class Selection {
 
   void take_new() {
     budget_.begin_new();
+    if (request_.newest_first) take_newest();
     if (Ordering::aggregate == request_.ordering) return take_in_order();
     for (const std::int64_t id : table_.fresh()) {
       if (full()) return;
