@@ -337,6 +337,7 @@ bool catch_up(Transaction& txn, const SubscriptionDefinition& definition) {
 // subscription will get.
 std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition& definition,
                                   std::vector<Event> events) {
+  std::erase_if(events, [&](const Event& event) { return !definition.subscription.wants.wants(event); });
   // They were read before the lock was taken, so maintenance may have removed some.
   const Ids ids = event_ids_of(read_events_by_ids(txn.tables, {}, event_ids_of(events), false));
   const std::unordered_set<Id> remaining(ids.begin(), ids.end());
@@ -354,7 +355,7 @@ std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition
   std::size_t count = 0;
   for (const Event& event : events) {
     const bool is_finished = !unfinished.contains(event.id);
-    if (!definition.subscription.wants.wants(event) || (is_finished && is_withdrawn(event))) continue;
+    if (is_finished && is_withdrawn(event)) continue;
     const auto mark = marks.find(event.id);
     ++count;
     if (mark != marks.end() && is_finished) writer.add_recipient(definition.id, event, std::move(mark->second));
