@@ -98,22 +98,16 @@ std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const S
 std::vector<const SubscriptionDefinition*> possible_recipients(Transaction& txn, std::span<const Event> events,
                                                                FanOutRecords& marks) {
   std::set<Id> ids;
-  Ids unoffered;
-  for (const Event& event : events) {
-    const auto mark = marks.find(event.id);
-    if (mark == marks.end() || !is_fan_out_record_of(mark->second, event, txn.tables.has_fixed_create_time()))
-      unoffered.push_back(event.id);
-    else
-      for (const Id id : Recipients(mark->second).all()) ids.insert(id);
-  }
   Ids recipients;
   const auto add_recipients = [&](const Event& event) {
     txn.catalog.find_recipients(event, recipients);
     ids.insert(recipients.begin(), recipients.end());
   };
   for (const Event& event : events) {
-    if (std::find(unoffered.begin(), unoffered.end(), event.id) == unoffered.end()) continue;
-    if (!txn.catalog.needs_payloads() || !event.event_payload.empty())
+    const auto mark = marks.find(event.id);
+    if (mark != marks.end() && is_fan_out_record_of(mark->second, event, txn.tables.has_fixed_create_time()))
+      for (const Id id : Recipients(mark->second).all()) ids.insert(id);
+    else if (!txn.catalog.needs_payloads() || !event.event_payload.empty())
       add_recipients(event);
     else
       for (const Event& whole : read_events_by_ids(txn.tables, {}, std::span(&event.id, 1), true))

@@ -159,7 +159,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   if (std::any_of(settlements.begin(), settlements.end(),
                   [](const Settlement& one) { return is_failure(one.command); }))
     active_work_.last_claim_by_aggregate.clear();
-  remember_claimed(request, result.claimed, time);
+  remember_claimed(result.claimed, time);
   if (!unleased_note && !shared_->lease.held(route).all())
     rescan_within(result.claimed, WriteOnce::Shared::kLeaseCheckInterval);
   result.claimed.limited = !unleased_note && !shared_->lease.share(route).is_whole;
@@ -168,8 +168,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
 
 // Remembers which aggregates a usual claim has just taken. Without this, their later events would look stuck to the
 // next choice, which would report head-of-line blocking and cause one usual claim after another.
-void Connection::remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time) {
-  if (request.ordering != Ordering::aggregate || shared_->must_claim_rows()) return;
+void Connection::remember_claimed(const ClaimResult& result, Timestamp time) {
   if (active_work_.last_claim_by_aggregate.size() > kMaxRememberedAggregates)
     active_work_.last_claim_by_aggregate.clear();
   for (const Event& event : result.events)

@@ -60,7 +60,7 @@ class Connection final : public ForwardingRepository {
   ClaimResult choose_new_events(const ClaimRequest& request, Partitions listed, bool& has_read_store);
   void claim_rows_of_chosen_events(const ClaimRequest& request, ClaimResult& result);
   ClaimResult claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner);
-  void remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time);
+  void remember_claimed(const ClaimResult& result, Timestamp time);
 
   void claim_in_flight_rows(Duration least_age);
   void inspect_unclaimed_rows(std::span<const std::int64_t> ids);

@@ -178,8 +178,7 @@ class NewEventQueue::QueuePass {
       // Both sequences ascend, so an entry without a matching event has lost its row.
       if (event == events.end() || event->id != entry.id) continue;
       Event& row = *event++;
-      // Since the list was made, the id may have gone to an event of another relay's partition.
-      if (is_final(row.publish_status) || !queue_.partitions_.has(row.aggregate_id)) continue;
+      if (is_final(row.publish_status)) continue;
       SkippedEvent keys = to_skipped_event(row);
       if (!row.deleted && !is_new_event(row)) {
         // The event was claimed or delayed since the list was made, so it is now a blocker.
