@@ -5,6 +5,7 @@ include(support/WaybillTest.cmake)
 # tests/<area>: Catch2 programs, each with its own list of sources.
 add_subdirectory(core)
 add_subdirectory(engine)
+add_subdirectory(models)
 add_subdirectory(service)
 add_subdirectory(contract)
 add_subdirectory(backends)

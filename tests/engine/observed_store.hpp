@@ -79,6 +79,7 @@ class ObservedTables final : public ForwardingTables {
     return at("queued_before").queued_before(id, time, limit);
   }
   std::vector<std::pair<Id, Timestamp>> next_times() override { return at("next_times").next_times(); }
+  BySubscription<Timestamp> oldest_times() override { return at("oldest_times").oldest_times(); }
 
   Ids marked(const Walk& walk) override { return at("marked").marked(walk); }
 

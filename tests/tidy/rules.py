@@ -55,7 +55,16 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/engine/failure_run_test.cpp": "core/src/flow/outage_note.hpp",
                    "tests/engine/window_parts_test.cpp": "core/src/relay/window.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
-                   "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp"}
+                   "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp",
+                   "tests/models/claim_cache_test.cpp": "core/src/subscriptions/queue.hpp",
+                   "tests/models/delivery_record_test.cpp": "core/src/write_once/unwritten_rows.hpp",
+                   "tests/models/filter_test.cpp": "core/src/subscriptions/transaction.hpp",
+                   "tests/models/history_test.cpp": "core/src/subscriptions/history.hpp",
+                   "tests/models/inspection_test.cpp": "core/src/subscriptions/inspection.hpp",
+                   "tests/models/late_commit_test.cpp": "core/src/subscriptions/scans.hpp",
+                   "tests/models/new_event_queue_test.cpp": "core/src/write_once/new_event_queue.hpp",
+                   "tests/models/record_test.cpp": "core/src/subscriptions/fan_out_record.hpp",
+                   "tests/models/scan_test.cpp": "core/src/subscriptions/pacing.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
