@@ -48,5 +48,6 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   write_once_fault_test.cpp
   write_once_test.cpp
   write_once_window_test.cpp
-  write_once_cancel_test.cpp)
+  write_once_cancel_test.cpp
+  write_once_race_test.cpp)
 target_include_directories(waybill_engine_tests PRIVATE "${PROJECT_SOURCE_DIR}/core/src")
