@@ -22,6 +22,7 @@ waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohma
   origin_model_test.cpp
   outage_test.cpp
   partition_test.cpp
+  probes_test.cpp
   public_contract_test.cpp
   published_test.cpp
   query_test.cpp

@@ -22,6 +22,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   probing_test.cpp
   window_parts_test.cpp
   window_test.cpp
+  receivers_test.cpp
   receiving_test.cpp
   relay_test.cpp
   route_test.cpp

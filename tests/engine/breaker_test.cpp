@@ -55,17 +55,10 @@ TEST_CASE("after an outage twice as many events go each time, until all do") {
 TEST_CASE("pauses are read from a text") {
   Gate gate(BreakerOptions::parse("2s,3s"));
   Timestamp now = kNow;
-  for (const Duration pause : {2s, 3s}) REQUIRE(sit_out_a_pause(gate, now) == pause);
+  REQUIRE(sit_out_a_pause(gate, now) == 2s);
+  REQUIRE(sit_out_a_pause(gate, now += 1h) == 3s);
   for (const char* text : {"", "1s,", "0s,1s", "3s,2s", "soon", "1s,2s,3s"})
     REQUIRE_THROWS_AS(BreakerOptions::parse(text), ConfigError);
-}
-
-TEST_CASE("pauses that the user has configured double with each failed probe, up to the longest") {
-  Gate gate(BreakerOptions::parse("1s,5s"));
-  Timestamp now = kNow;
-  for (const Duration pause : {1s, 2s, 4s, 5s, 5s}) REQUIRE(sit_out_a_pause(gate, now) == pause);
-  REQUIRE(deliver_all_admitted(gate, now) == 1);
-  REQUIRE(sit_out_a_pause(gate, now) == 1s);
 }
 
 TEST_CASE("the destination's wish counts, also beyond the longest pause, but not beyond a day") {

@@ -67,6 +67,7 @@ Engine::Engine()
   options.claim.lease = 30s;
   options.delivery_budget = 20s;
   options.recovery_interval = 1s;
+  options.has_rules_applied = true;  // The tests choose their batches themselves.
 }
 
 void Engine::append(const NewEvent& event) {

@@ -45,9 +45,12 @@ TEST_CASE_METHOD(EachErrorCode, "a drain of routes survives transient store erro
   INFO(to_string(code));
   append(1);
   options.drain = true;
+  // The watch on outages reads the clock first, and keeps its errors to itself.
+  options.steer = [this, is_first = true](IEventRepository&) mutable {
+    if (std::exchange(is_first, false)) armed = true;
+    return false;
+  };
   RelayRunner runner = make_runner();
-  runner.open();
-  armed = true;
   CHECK(runner.run().store_error == (passes ? "" : "trouble"));
   CHECK(sink.size() == (passes ? 1 : 0));
 }

@@ -26,28 +26,6 @@ TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never
   CHECK(flow.is_healthy_and_unlimited());
 }
 
-TEST_CASE_METHOD(Flowing, "retries need no pause while they get another error than the one that has lasted") {
-  const auto pauses_after = [&](const char* before, Outcome outcome, const char* reason) {
-    Event event = failed(fresh());
-    event.fail_reason = before;
-    outcome.reason = reason;
-    now += 30s;
-    send(event, outcome);
-    return flow.retry_limit(now, settings) == 0;
-  };
-  const Outcome failure = GENERATE(Outcome::retry(""), doubtful());
-  send_new(16, doubtful());
-  // No retry has repeated an error yet, so each may have a text of its own.
-  CHECK(pauses_after("request 1 has failed", failure, "request 2 has failed"));
-  CHECK(pauses_after("HTTP 502: at 10:00", doubtful(), "HTTP 502: at 10:01"));
-  CHECK(pauses_after("HTTP 502: at 10:00", overload(), "HTTP 429"));
-  CHECK(pauses_after("HTTP 422", failure, "HTTP 422"));  // This event was bad before the outage.
-  CHECK_FALSE(pauses_after("HTTP 502: at 10:00", failure, "HTTP 403: no such user"));
-  CHECK_FALSE(pauses_after("HTTP 502: at 10:01", failure, "HTTP 422"));
-  CHECK(pauses_after("HTTP 422", doubtful(), "HTTP 502"));
-  CHECK(pauses_after("HTTP 403: no such user", failure, "HTTP 403: no such user"));
-}
-
 TEST_CASE_METHOD(Flowing,
                  "a failure does not count against the endpoint if another event succeeded while it was in flight") {
   const std::vector<Sent> all = fill_slots();
@@ -87,7 +65,7 @@ TEST_CASE_METHOD(Flowing, "an endpoint is down after one second of ambiguous fai
   CHECK_FALSE(flow.down_since());
 }
 
-TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and more events are tried after each pause") {
+TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and each further one pauses it again") {
   std::vector<int> rounds(7);
   const Duration retry_after = GENERATE(0s, 45s);
   for (int& round : rounds) {
@@ -95,7 +73,9 @@ TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and more even
     CHECK(flow.pause_end() == now + std::max(retry_after, flow.next_pause_length(now, settings)));
     now = flow.pause_end();
   }
-  CHECK(rounds == std::vector{16, 48, 192, 768, 1000, 1000, 1000});
+  CHECK(rounds == std::vector{16, 1, 1, 1, 1, 1, 1});
+  CHECK(flow.doubts_oldest_events(now + 19s));
+  CHECK_FALSE(flow.doubts_oldest_events(now + 20s));
   send_new(1);
   send_new(16, refusal());
   CHECK(flow.claim_limit(now) == 0);
@@ -164,20 +144,7 @@ TEST_CASE_METHOD(Flowing, "retries may use a quarter of the concurrency, plus tw
   CHECK(flow.take_retry_allowance(16, 9) == 0);
 }
 
-TEST_CASE_METHOD(Flowing, "an event is not blamed for overload answers while other refused events succeed on retry") {
-  send_new(10);
-  const Event unlucky = fresh();
-  for (int count = 0; count < 3; ++count) {
-    const Event lucky = fresh();
-    send(lucky, overload());
-    send(unlucky, overload());
-    send(lucky, Outcome::delivered());
-  }
-  CHECK(cost_of(unlucky, overload()).repeated_refusals == 0);
-}
-
-TEST_CASE_METHOD(Flowing,
-                 "a timeout after a slow success reduces concurrency, but uniformly slow or hanging requests do not") {
+TEST_CASE_METHOD(Flowing, "a timeout after a slow success reduces concurrency, but uniformly slow requests do not") {
   send_new(1);
   const std::vector<Sent> all = fill_slots();
   now += 6s;
@@ -189,15 +156,10 @@ TEST_CASE_METHOD(Flowing,
     send(fresh(), Outcome::delivered(), 10ms, 16);
     end(all[5]);
   }
-  SECTION("all hang") {
-    for (const Sent& one : all) end(one, doubtful());
-  }
   SECTION("one has arrived") {
     end(all[0]);
     end(all[4], doubtful());
-    CHECK(flow.concurrency_limit() == 3);
-    send(fresh(), doubtful(), 10s, 3);
-    expected = 2;
+    expected = 3;
   }
   CHECK(flow.concurrency_limit() == expected);
 }

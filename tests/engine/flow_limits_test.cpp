@@ -5,53 +5,65 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Flowing,
-                 "an overloaded receiver lowers the send rate once per round trip, and successes raise it again") {
-  send_new(500);
-  const std::vector<Sent> all = fill_slots();
-  end(all[0], overload());
-  CHECK(limits() == Limits{{"", "overloaded", 200}});
-  now += 10ms;
-  end(all[1]);
-  end(all[2], overload());
-  CHECK(rate() == 202);
+/// An endpoint that has delivered 100 events a second, and has just refused enough first tries for a rate limit.
+class Limited : public Flowing {
+ protected:
+  Limited() {
+    send_new(500);
+    send_new(12, overload(), 0s);
+    REQUIRE(limits().empty());
+    send_new(1, overload(), 0s);
+    REQUIRE(limits() == Limits{{"", "overloaded", 101}});
+  }
+};
+
+TEST_CASE_METHOD(Limited, "a rate is cut once for each round trip with a delivery, and successes raise it again") {
+  send_new(1, overload(), 0s);
+  CHECK(rate() == 101);
+  const Sent earlier = begin(fresh());
+  send_new(1);
   send_new(1, overload(2s), 0s);
-  send_new(3, overload(), 0s);
-  CHECK(rate() == 141);
-  CHECK(flow.starts_allowed_within(1s) == 142);
+  CHECK(rate() == 71);
+  send_new(1);
+  end(earlier, overload());
+  CHECK(rate() == 72);
+  CHECK(flow.starts_allowed_within(1s) == 72);
   now += 1s;
   (void)fill_slots();
-  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time(0) - now) == 108ms);
-  send_new(240);
+  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time(0) - now) == 218ms);
+  send_new(300);
   CHECK(rate() > 1400);
   send_new(30);
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing,
-                 "the adaptive send rate stays near the rate of successes, and never falls below one a second") {
-  const Duration takes = GENERATE(Duration{10ms}, Duration{900ms});
-  for (int count = 0; count < 500; ++count) {
-    send_new(1, Outcome::delivered(), takes);
+TEST_CASE_METHOD(Limited, "a rate limit is lifted if cuts do not end the refusals, and does not come back at once") {
+  for (int cut = 0; cut < 4; ++cut) {
+    CHECK_FALSE(limits().empty());
+    send_new(1);
     send_new(1, overload(), 0s);
   }
-  CHECK(rate() == (takes == 10ms ? 70 : 1));
+  send_new(1);
+  send_new(1, overload(), 0s);
+  CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing, "a long Retry-After, an outage or one event's repeated refusals do not lower the send rate") {
-  send_new(10);
+TEST_CASE_METHOD(Limited, "a long Retry-After and a refused retry do not lower the rate, and an outage lifts it") {
+  send_new(1);
+  const std::size_t before = rate();
   send_new(1, overload(3s));
-  CHECK(limits().empty());
-  const Event bad = fresh();
-  std::vector<std::size_t> rates;
-  for (int count = 0; count < 3; ++count) {
-    send(bad, overload());
-    rates.push_back(rate());
-    send_new(1);
-  }
-  CHECK(rates == std::vector<std::size_t>{30, 31, 45});
+  send(failed(fresh()), overload());
+  CHECK(rate() == before);
   send_new(1, overload(), 5100ms);
   CHECK(limits().empty());
+}
+
+TEST_CASE_METHOD(Flowing, "an endpoint that refuses a quarter of its requests is not slowed") {
+  for (int count = 0; count < 200; ++count) {
+    send_new(3);
+    send_new(1, overload());
+    REQUIRE(limits().empty());
+  }
 }
 
 TEST_CASE_METHOD(Flowing, "concurrency is reduced when requests queue up at the receiver, and recovers afterwards") {
@@ -65,8 +77,6 @@ TEST_CASE_METHOD(Flowing, "concurrency is reduced when requests queue up at the 
   CHECK(limits() == Limits{{"", "queueing", 4}});
   send_new(50, Outcome::delivered(), 700ms);
   CHECK(flow.concurrency_limit() == 4);
-  send_new(11);
-  CHECK(flow.concurrency_limit() == 15);
   send_new(1);
   CHECK(limits().empty());
 }
@@ -134,13 +144,22 @@ TEST_CASE_METHOD(Flowing, "while an endpoint is down, a burst begins with one re
   CHECK(wait_beside(2) == 350ms);
 }
 
-TEST_CASE_METHOD(Flowing, "an endpoint at which everything times out gets fewer and fewer requests at once") {
-  send_new(64, doubtful(), 10s);
+TEST_CASE_METHOD(Flowing, "a timeout with no delivery meanwhile sets the concurrency to one, unless it was alone") {
+  send_new(1, doubtful(), 10s);
   CHECK(limits().empty());
-  send_new(64, doubtful(), 10s);
-  CHECK(limits() == Limits{{"", "timeouts", 8}});
-  send_new(1);
-  CHECK(limits().empty());
+  CHECK(flow.doubts_oldest_events(now));
+  send(fresh(), doubtful(), 10s, 2);
+  CHECK(limits() == Limits{{"", "timeouts", 1}});
+  SECTION("a quick answer lifts it") {
+    send_new(1);
+    CHECK(limits().empty());
+  }
+  SECTION("slow answers raise it by fractions, while it is in use") {
+    send_new(1, Outcome::delivered(), 6s);
+    CHECK(flow.concurrency_limit() == 1);
+    send_new(20, Outcome::delivered(), 6s);
+    CHECK(flow.concurrency_limit() == 2);
+  }
 }
 
 TEST_CASE_METHOD(Flowing, "a second outage right after a recovery lowers the concurrency for a while") {

@@ -90,7 +90,7 @@ TEST_CASE("a worker that found no event to try with, or hangs, does not keep the
   { const HeldPass unused = take_pass(gate, 100, kNow + 1s); }
   const HeldPass hanging = take_pass(gate, 100, kNow + 1s);
   CHECK(hanging.events() == 1);
-  CHECK(take_pass(gate, 100, kNow + 30s).events() == 0);
+  CHECK(take_pass(gate, 100, kNow + 15s).events() == 0);
   CHECK(take_pass(gate, 100, kNow + 2min).events() == 1);
 }
 

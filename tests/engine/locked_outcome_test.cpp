@@ -108,6 +108,7 @@ TEST_CASE_METHOD(BesideLock, "a stopping relay acknowledges all other events bef
 TEST_CASE_METHOD(BesideLock, "an outcome that a locked row delays is logged once, before the next batch is delivered") {
   std::vector<std::string> lines;
   options.relay.debug = [&](std::string_view line) {
+    if (!line.starts_with("event ")) return;
     lines.emplace_back(line);
     CHECK(sink.size() == 1);
   };

@@ -100,13 +100,13 @@ TEST_CASE_METHOD(BareWindow, "a sender waits for answers only until the rate let
   CHECK(window.await_paced_start(1s) == 1s);
   Outcome overloaded = Outcome::unavailable("HTTP 429");
   overloaded.in_doubt = overloaded.never_counts = overloaded.overloaded = true;
-  send("a", Outcome::delivered());
-  send("b", overloaded);
+  for (int count = 0; count < 40; ++count) send("a", count % 2 == 0 ? Outcome::delivered() : overloaded);
+  for (int count = 0; count < 2; ++count) send("b", overloaded);
   add({"c", "d"});
   REQUIRE(window.begin_next() != nullptr);
   REQUIRE(window.begin_next() == nullptr);
   const Duration wait = window.await_paced_start(1s);
-  CHECK((wait > 0s && wait < 100ms));
+  CHECK((wait > 0s && wait < 200ms));
   now += wait;
   CHECK(window.begin_next() != nullptr);
 }

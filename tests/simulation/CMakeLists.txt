@@ -41,7 +41,7 @@ target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same rea
 set(core_sources flow/flow_control.cpp flow/flow_limits.cpp flow/gate.cpp store/event_repository.cpp event/lifecycle.cpp
   relay/relay.cpp event/retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
   relay/batch_sender.cpp relay/pending_settlements.cpp relay/lane.cpp relay/window.cpp
-  store/store_logic.cpp relay/in_flight.cpp)
+  store/store_logic.cpp relay/in_flight.cpp relay/lane_settlements.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_waits.hpp sqlite/space/sqlite_buffer.cpp
   sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp sqlite/sqlite_writer.cpp
   common/claim/claim_passes.cpp)

@@ -34,7 +34,7 @@ Duration slack_of(const Scenario& scenario, const DestinationPlan& plan) {
 
 /// These ask the sender to wait, and don't say whether that is meant for one event.
 bool is_refusal(const Failure& failure) {
-  return failure.status == 301 || failure.status == 401 || failure.status == 429 ||
+  return failure.status == 301 || failure.status == 401 || failure.status == 410 || failure.status == 429 ||
          (failure.status == 503 && failure.retry_after);
 }
 
@@ -184,7 +184,7 @@ void FlowJudge::requested(const Owed& one, const Answer& answer) {
   if ((!is_useful && !finds_outage) || plan_.slots == 0) return;
   Duration cost = (answer.work + 3 * world_.scenario.store_takes) / static_cast<int>(plan_.slots);
   if (const std::optional<double> most = receiver_.most_in_a_second(); most && is_useful) {
-    const bool is_rate = receiver_.capacity.kind == Capacity::Kind::rate;
+    const bool is_rate = receiver_.capacity.is_rate();
     cost = std::max(cost,
                     is_rate ? std::chrono::ceil<Duration>(Seconds{1 / *most}) : answer.work / receiver_.capacity.limit);
   }

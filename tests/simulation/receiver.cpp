@@ -9,10 +9,9 @@ namespace {
 using Cause = Answer::Cause;
 using Kind = Capacity::Kind;
 
-/// 410 is left out: it asks that nothing more be sent, so the relay is right to stop.
 Failure draw_failure(Chance& chance) {
   Failure failure;
-  failure.status = chance.one_of({Failure::kHangs, Failure::kHangs, 301, 400, 401, 403, 404, 408, 422, 429, 429, 500,
+  failure.status = chance.one_of({Failure::kHangs, Failure::kHangs, 301, 400, 401, 403, 404, 410, 422, 429, 429, 500,
                                   500, 500, 502, 503, 503, 504});
   const bool often_says_when = failure.status == 429 || failure.status == 503;
   if (!failure.hangs() && chance.permille(often_says_when ? 500 : 100))
@@ -22,12 +21,12 @@ Failure draw_failure(Chance& chance) {
 
 Capacity draw_capacity(Chance& chance) {
   Capacity capacity;
-  capacity.kind = chance.one_of({Kind::rate, Kind::rate, Kind::workers, Kind::workers, Kind::crash});
-  if (capacity.kind == Kind::rate) {
+  capacity.kind = chance.one_of({Kind::rate, Kind::counting_rate, Kind::workers, Kind::shared, Kind::crash});
+  if (capacity.is_rate()) {
     capacity.limit = chance.one_of({5, 20, 100});
     capacity.failure.status = chance.one_of({429, 429, 503});
     if (chance.permille(300)) capacity.failure.retry_after = 1s;
-  } else if (capacity.kind == Kind::workers) {
+  } else if (capacity.kind != Kind::crash) {
     capacity.limit = chance.one_of({1, 1, 4});
   } else {
     capacity.limit = chance.one_of({2, 8});
@@ -68,7 +67,7 @@ ReceiverTraits ReceiverTraits::draw(Chance& chance, const Setting& setting) {
   if (chance.permille(300)) one.slow = chance.one_of({10, 50});
   if (chance.permille(250)) {
     one.when_flaky = draw_failure(chance);
-    one.flaky = one.when_flaky.hangs() ? chance.one_of({5, 30}) : chance.one_of({10, 20, 200});
+    one.flaky = one.when_flaky.hangs() ? chance.one_of({5, 30}) : chance.one_of({10, 20, 250});
   }
   if (setting.has_bad_aggregates && chance.permille(800)) one.when_bad = draw_failure(chance);
   if (chance.permille(300)) one.capacity = draw_capacity(chance);
@@ -82,7 +81,7 @@ ReceiverTraits ReceiverTraits::draw(Chance& chance, const Setting& setting) {
 
 std::optional<double> ReceiverTraits::most_in_a_second() const {
   if (capacity.kind == Kind::unlimited) return std::nullopt;
-  if (capacity.kind == Kind::rate) return capacity.limit;
+  if (capacity.is_rate()) return capacity.limit;
   return capacity.limit / std::chrono::duration<double>(usual * 3 / 4).count();
 }
 
@@ -96,7 +95,9 @@ std::string ReceiverTraits::to_string() const {
   if (flaky != 0) text += ", " + std::to_string(flaky) + "‰ get " + when_flaky.to_string();
   if (when_bad) text += ", bad events get " + when_bad->to_string();
   const std::string limit = std::to_string(capacity.limit);
-  if (capacity.kind == Kind::rate) text += ", " + capacity.failure.to_string() + " above " + limit + " a second";
+  if (capacity.is_rate()) text += ", " + capacity.failure.to_string() + " above " + limit + " a second";
+  if (capacity.kind == Kind::counting_rate) text += " with the refused ones";
+  if (capacity.kind == Kind::shared) text += ", " + limit + " shared processors";
   if (capacity.kind == Kind::workers) text += ", " + limit + " workers";
   if (capacity.kind == Kind::crash) text += ", crashes above " + limit + " with " + capacity.failure.to_string();
   for (const Outage& one : outages)
@@ -106,7 +107,7 @@ std::string ReceiverTraits::to_string() const {
   return text;
 }
 
-std::optional<Duration> Receiver::admit(Duration work) {
+std::optional<Duration> Receiver::admit(Duration work, Duration timeout) {
   const Duration now = elapsed();
   const Capacity& capacity = traits_.capacity;
   if (capacity.kind == Kind::unlimited) return 0s;
@@ -119,6 +120,16 @@ std::optional<Duration> Receiver::admit(Duration work) {
   }
   while (!busy_until_.empty() && busy_until_.top() <= now) busy_until_.pop();
   const bool is_full = std::ssize(busy_until_) >= capacity.limit;
+  if (capacity.kind == Kind::counting_rate) {
+    busy_until_.push(now + 1s);
+    return is_full ? std::nullopt : std::optional<Duration>(0s);
+  }
+  if (capacity.kind == Kind::shared) {
+    // The answer is decided now, so a request is slowed only by those that are open at its beginning.
+    const Duration takes = std::max<Duration>(work, work * (std::ssize(busy_until_) + 1) / capacity.limit);
+    busy_until_.push(now + std::min(takes, timeout));
+    return takes - work;
+  }
   if (capacity.kind == Kind::crash) {
     if (is_full && now >= restarts_until_) restarts_until_ = now + Capacity::kRestart;
     if (now < restarts_until_) return std::nullopt;
@@ -142,7 +153,7 @@ Answer Receiver::answer(const Visit& visit) {
     if (now >= outage.begins && now < outage.ends() && outage.concerns(visit.topic))
       return fail(Cause::outage, outage.failure);
   if (chance_.permille(traits_.slow)) work = chance_.between(work, std::max(work, visit.timeout * 4 / 5));
-  const std::optional<Duration> queued = admit(work);
+  const std::optional<Duration> queued = admit(work, visit.timeout);
   if (!queued) return fail(Cause::overload, traits_.capacity.failure);
   const bool is_refused = visit.is_bad && traits_.when_bad;
   if (*queued + work > visit.timeout) return {Cause::overload, {Failure::kHangs}, !is_refused, visit.timeout, work};

@@ -28,6 +28,10 @@ struct Capacity {
   enum class Kind {
     unlimited,
     rate,  ///< It takes `limit` requests a second, in bursts of a tenth of that, and answers the rest with `failure`.
+    /// It takes `limit` requests in any second, and counts those that it answers with `failure` too.
+    counting_rate,
+    /// Its requests share `limit` processors, or a link. One that times out is no longer worked on.
+    shared,
     workers,  ///< It works on `limit` requests at a time. The others queue, and are worked on even after their timeout.
     crash,    ///< Above `limit` requests at a time it crashes, and answers with `failure` until it has restarted.
   };
@@ -36,6 +40,8 @@ struct Capacity {
   Kind kind{Kind::unlimited};
   int limit{0};
   Failure failure{};
+
+  [[nodiscard]] bool is_rate() const { return kind == Kind::rate || kind == Kind::counting_rate; }
 };
 
 struct Outage {
@@ -101,7 +107,7 @@ class Receiver {
 
  private:
   /// Returns how long the request waits for a worker, or nullopt if there is no room for it.
-  [[nodiscard]] std::optional<Duration> admit(Duration work);
+  [[nodiscard]] std::optional<Duration> admit(Duration work, Duration timeout);
 
   ReceiverTraits traits_;
   Chance& chance_;

@@ -44,7 +44,7 @@ void draw_options(Scenario& one, Chance& chance) {
   one.relays = chance.one_of({1, 1, 1, 2, 2, 3});
   one.workers = chance.permille(100) ? 2 : 1;
   one.write_once = chance.permille(one.is_tuned() ? 400 : 650);
-  one.partitions = !one.write_once && chance.permille(200);
+  one.partitions = one.write_once ? one.relays == 3 : chance.permille(200);
   one.names_repeat = chance.permille(300);
   one.store_takes = chance.one_of({200us, 1000us, 5000us});
 }

@@ -145,10 +145,11 @@ Lane::Room Lane::room(std::size_t most_events) {
 // of them. Counting the events of each endpoint walks the whole window, so that is done only if this limit applies or
 // an endpoint is in trouble.
 Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
-  waste_limit_ = std::clamp(waste_limit_, 1.0, 2 * static_cast<double>(options_.claim.limit));
+  context_.waste_limit = std::clamp(context_.waste_limit, 1.0, 2 * static_cast<double>(options_.claim.limit));
   was_delivery_forbidden_ = stop_.is_delivery_suspended();
-  const Room free =
-      stop_.forbids_new_deliveries || was_delivery_forbidden_ ? Room{} : room(static_cast<std::size_t>(waste_limit_));
+  const Room free = stop_.forbids_new_deliveries || was_delivery_forbidden_
+                        ? Room{}
+                        : room(static_cast<std::size_t>(context_.waste_limit));
   const WindowLoad load = window_.load();
   const WindowLimits limit = update_limits(load);
   WindowOccupancy use{limit.slots * limit.events_per_delivery, load.retries, limit.prefetch_horizon};
@@ -214,7 +215,7 @@ bool Lane::add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, 
 
 void Lane::release(const Event& event, PendingSettlements& done) {
   done.release(event);
-  --waste_limit_;
+  --context_.waste_limit;
 }
 
 // A crash costs every claimed event an attempt, even one that has not begun. So an event whose leases have run out

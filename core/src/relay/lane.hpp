@@ -37,6 +37,11 @@ class Lane {
     const std::function<double()>& random;
     ITelemetry& telemetry;
     const LogSink& log;
+    /// An upper bound on the size of the next claim, common to the lanes that share their claims. An event that is
+    /// claimed and then released unsent costs two writes for nothing, and the next claim would often do the same. So
+    /// each such event lowers the bound by 1, and each event that is sent raises it by a half. In the long run, at most
+    /// a third of the claimed events are wasted.
+    double& waste_limit;
   };
   struct Room {
     std::size_t events{0};
@@ -143,10 +148,6 @@ class Lane {
   const SenderInfo default_sender_{&batch_sender_, 1, options_.claim.limit};
   SenderInfo transport_sender_;
   std::atomic<const SenderInfo*> sender_{&default_sender_};
-  /// An upper bound on the size of the next claim. An event that is claimed and then released unsent costs two writes
-  /// for nothing, and the next claim would often do the same. So each such event lowers the bound by 1, and each event
-  /// that is sent raises it by a half. In the long run, at most a third of the claimed events are wasted.
-  double waste_limit_{static_cast<double>(options_.claim.limit)};
   bool took_newest_{false};             ///< The last claim had ClaimRequest::newest_first.
   std::uint64_t probe_rounds_{0};       ///< It makes the draws differ even for a caller that has no chance to give.
   bool was_delivery_forbidden_{false};  ///< RelayOptions::may_deliver has forbidden the last claim.

@@ -121,7 +121,7 @@ void Lane::settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done) 
     const Event& event = ended.events[at];
     Outcome& outcome = ended.outcomes[at];
     if (options_.debug && ended.times[at].has_begun) options_.debug(route_.name + " " + debug_line(event, outcome));
-    waste_limit_ += is_untried(outcome) ? -1 : 0.5;
+    context_.waste_limit += is_untried(outcome) ? -1 : 0.5;
     FailureCost cost{outcome.kind};
     if (outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::unavailable)
       cost = route_.gate->cost_of(event, outcome, ended.claim_settings.condition, route_.retry);

@@ -125,6 +125,7 @@ class Relay::Impl {
   UndeliveredLog undelivered_log_;
   AgeLimit age_limit_{traits_};
   std::size_t claim_count_{0};
+  double waste_limit_{0};                   ///< See Lane::Context.
   std::optional<OutageWatch> own_outages_;  ///< See RelayOptions::outages.
 };
 
@@ -150,8 +151,9 @@ Relay::Impl::Impl(IEventRepository& repository, std::vector<Route> given_routes,
   const auto own = std::ranges::find_if(routes, [](const Route& route) { return route.transport != nullptr; });
   delivers_beside_steps =
       options_.on_work && policies.size() == 1 && (options_.overlap || own->transport->window_sender() != nullptr);
+  waste_limit_ = static_cast<double>(options_.claim.limit);
   // Another thread can't ask the store for the time.
-  Lane::Context context{options_.stopwatch, delivers_beside_steps, random_, telemetry_, log_};
+  Lane::Context context{options_.stopwatch, delivers_beside_steps, random_, telemetry_, log_, waste_limit_};
   if (!delivers_beside_steps) {
     context.stopwatch = [this] { return last_known_time().time_since_epoch(); };
     options_.overlap = false;

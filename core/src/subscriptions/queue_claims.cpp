@@ -223,6 +223,7 @@ std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest&
   if (later != rows.end()) claim.next_due = later->due;
   rows.erase(later, rows.end());
   if (request.probe_seed != 0) put_probes_first(rows, request.probe_seed);
+  rows.resize(std::min(rows.size(), most + 2 * kMaxDueWaitingForGate));
   // The events are needed only for limits on single endpoints. Otherwise the blank event `any` stands in for all.
   EventCache without_payloads(tables_, EventCache::ReadMode::events);
   const std::vector<const Event*> events =

@@ -160,6 +160,7 @@ void Worker::make_lane(Timestamp now) {
   struct Parts {
     Route route;
     RelayOptions options;
+    double waste_limit{0};
     std::optional<Lane> lane;
   };
   const auto parts = std::make_shared<Parts>();
@@ -180,8 +181,9 @@ void Worker::make_lane(Timestamp now) {
   route.cancel_dead = one.cancel_dead;
   route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
   signing_secret_count_ = one.secrets(now).size();
+  parts->waste_limit = static_cast<double>(options.claim.limit);
   const Lane::Context context{options.stopwatch, bool{options.on_outcomes}, context_.random, context_.telemetry,
-                              context_.log};
+                              context_.log,      parts->waste_limit};
   lane_ = {parts, &parts->lane.emplace(route, options, context)};
 }
 
