@@ -121,5 +121,22 @@ TEST_CASE_METHOD(SubscriptionWindow, "an expired subscription lease costs an att
   CHECK(slots.begun == Names{"slow", "quick"});
 }
 
+TEST_CASE_METHOD(Subscribing, "webhooks get one copy of a large payload, and keep their own attempts") {
+  for (const char* name : {"a", "b"}) REQUIRE(subscriptions.add({.name = name, .to = "https://example.com/"}));
+  NewEvent event = make_event("large");
+  event.event_payload = '"' + std::string(100'000, 'x') + '"';
+  append(event);
+  std::vector<const char*> payloads;
+  destination->answer = [&](std::span<const Event> events) {
+    CHECK(events.front().event_payload == event.event_payload);
+    payloads.push_back(events.front().event_payload.data());
+    return std::vector{payloads.size() == 1 ? Outcome::retry("HTTP 500") : Outcome::delivered()};
+  };
+  (void)drain();
+  REQUIRE(payloads.size() == 2);
+  CHECK(payloads[0] == payloads[1]);
+  CHECK(delivery_of("large").attempts == 1);
+}
+
 }  // namespace
 }  // namespace waybill::test

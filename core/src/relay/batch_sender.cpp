@@ -39,9 +39,10 @@ void BatchSender::advance(IWindow& /*window*/, Duration /*wait*/) {
 // After a batch has made the transport throw, its events are sent one by one, so that only the event that causes the
 // exception loses an attempt. Later batches are sent the same way, until one of them is finished within its time.
 std::vector<Outcome> BatchSender::send_batch(std::span<BegunEvent* const> batch, Duration budget) {
-  // deliver() needs the events in one array. They are copied only if the batch has gaps in the array of its claim.
+  // deliver() needs the events in one array. They are copied only if they are no run in the array of their claim.
   std::vector<Event> copies;
-  if (static_cast<std::size_t>(batch.back()->event - batch.front()->event) >= batch.size())
+  const auto are_apart = [](const BegunEvent* a, const BegunEvent* b) { return a->event + 1 != b->event; };
+  if (std::adjacent_find(batch.begin(), batch.end(), are_apart) != batch.end())
     for (const BegunEvent* one : batch) copies.push_back(*one->event);
   const std::span<const Event> events(copies.empty() ? batch.front()->event : copies.data(), batch.size());
   const Duration started = window_.stopwatch_time();

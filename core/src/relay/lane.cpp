@@ -208,7 +208,7 @@ bool Lane::add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, 
                       .condition = {gate.is_down(), gate.state().failing_since.has_value()},
                       .flow_time_at_zero = gate.flow_time(now).time - last_held_events_at_,
                       .rejects_unreadable = options_.rejects_unreadable};
-  if (window_.add(std::move(events), std::move(terms))) return true;
+  if (window_.add(std::move(events), std::move(terms), context_.payloads)) return true;
   sender().sender->wake();
   return false;
 }

@@ -42,6 +42,7 @@ class Lane {
     /// each such event lowers the bound by 1, and each event that is sent raises it by a half. In the long run, at most
     /// a third of the claimed events are wasted.
     double& waste_limit;
+    SharedPayloads* payloads{nullptr};  ///< Only for a transport that ignores the state of a delivery.
   };
   struct Room {
     std::size_t events{0};

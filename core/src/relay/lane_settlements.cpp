@@ -60,9 +60,10 @@ const char* outcome_text_for_log(Outcome::Kind kind) {
 }
 
 std::string debug_line(const Event& event, const Outcome& outcome) {
-  return shown_number(event.event_no) + " (" + event.event_type + ", " + counted(event.event_payload.size(), "byte") +
-         ", attempt " + std::to_string(std::int64_t{event.retry_count} + 1) +
-         "): " + outcome_text_for_log(outcome.kind) +
+  // The size of a shared payload is not known here.
+  const std::string size = event.event_payload.empty() ? "" : ", " + counted(event.event_payload.size(), "byte");
+  return shown_number(event.event_no) + " (" + event.event_type + size + ", attempt " +
+         std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_text_for_log(outcome.kind) +
          (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason);
 }
 

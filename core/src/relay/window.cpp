@@ -38,12 +38,15 @@ bool stops_aggregate(const ClaimSettings& terms, const Event& event, const Outco
 
 }  // namespace
 
-bool Window::add(std::vector<Event> events, ClaimSettings terms) {
+bool Window::add(std::vector<Event> events, ClaimSettings terms, SharedPayloads* payloads) {
   std::optional<std::vector<Event>> whole = detail::with_long_texts(events);
+  std::vector<std::shared_ptr<const Event>> shared;
+  if (payloads != nullptr && !whole)
+    for (Event& event : events) shared.push_back(payloads->share(event));
   const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
-  insert(claim, claim.events_with_long_texts ? *claim.events_with_long_texts : claim.owned_events);
+  insert(claim, claim.events_with_long_texts ? *claim.events_with_long_texts : claim.owned_events, shared);
   flow_time_at_zero_ = claim.settings.flow_time_at_zero;
   load_.last_start_at = now;
   events_added_.notify_one();
@@ -56,7 +59,7 @@ void Window::add_borrowed(std::span<const Event> events, ClaimSettings terms) {
   insert(claims_.emplace_back(Claim{std::move(terms)}), events);
 }
 
-void Window::insert(Claim& claim, std::span<const Event> events) {
+void Window::insert(Claim& claim, std::span<const Event> events, std::span<std::shared_ptr<const Event>> shared) {
   claim.entries.resize(events.size());
   claim.open_event_count = events.size();
   // A salt that differs for each claim gives its aggregates lists of their own, apart from those of other claims.
@@ -65,7 +68,9 @@ void Window::insert(Claim& claim, std::span<const Event> events) {
     const std::uint64_t hash = aggregate_hash(events[at].aggregate_type, events[at].aggregate_id) ^ salt;
     Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
     Entry& entry = claim.entries[at];
-    entry.event = &events[at];
+    if (!shared.empty()) entry.shared = std::move(shared[at]);
+    entry.claimed = &events[at];
+    entry.event = entry.shared ? entry.shared.get() : entry.claimed;
     entry.budget = claim.settings.budget_per_delivery;
     entry.claim = &claim;
     entry.aggregate = &aggregate;
@@ -74,7 +79,7 @@ void Window::insert(Claim& claim, std::span<const Event> events) {
     (entry.previous_in_aggregate != nullptr ? entry.previous_in_aggregate->next_in_aggregate : aggregate.first) =
         &entry;
     if (entry.previous_in_aggregate == nullptr) set_ready(entry, true);
-    claim.bytes += content_bytes(events[at]);
+    claim.bytes += content_bytes(*entry.event);
     load_.retries += is_retry(events[at]) ? 1 : 0;
   }
   load_.waiting += events.size();
@@ -156,7 +161,7 @@ void Window::mark_superseded(std::span<const Event> claimed) {
   for (Claim& claim : claims_)
     for (Entry& entry : claim.entries)
       for (const Event& event : claimed)
-        if (entry.state != State::taken && entry.event->id == event.id && token_of(*entry.event) == token_of(event))
+        if (entry.state != State::taken && entry.claimed->id == event.id && token_of(*entry.claimed) == token_of(event))
           entry.is_superseded = true;
 }
 
@@ -166,7 +171,7 @@ void Window::for_each_unfinished(const std::function<void(const Event&, Duration
   for (const Claim& claim : claims_)
     for (const Entry& entry : claim.entries)
       if (entry.state < State::ended)
-        visit(*entry.event, entry.state == State::under_way ? now - entry.times.started_at : Duration{0});
+        visit(*entry.claimed, entry.state == State::under_way ? now - entry.times.started_at : Duration{0});
 }
 
 std::vector<EndedEvents> Window::take_ended() {
@@ -197,6 +202,7 @@ EndedEvents Window::take_ended_of_claim(Claim& claim) {
   for (const std::size_t at : claim.ended_indexes) {
     Entry& entry = claim.entries[at];
     const std::size_t bytes = content_bytes(*entry.event);
+    entry.shared.reset();
     claim.bytes -= bytes;
     load_.bytes -= bytes;
     entry.state = State::taken;
@@ -317,7 +323,7 @@ Gate::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration
     entry.outcome.reason = "the relay stops, or its destination was paused";
   } else {
     answer = gate_ != nullptr
-                 ? gate_->begin(*entry.event, sender_load_, together, flow_time_at_zero_ + now, entry.ticket)
+                 ? gate_->begin(*entry.claimed, sender_load_, together, flow_time_at_zero_ + now, entry.ticket)
                  : Gate::Decision::begun;
     if (answer == Gate::Decision::give_back) entry.outcome.reason = "the destination takes nothing now";
     if (entry.ticket.retry_after) entry.outcome.retry_after = entry.ticket.retry_after;
@@ -343,7 +349,7 @@ void Window::begin(Entry& entry, Duration now) {
 void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now) {
   invariant(entry.state == State::under_way, "only an event under way gets an outcome or is put back");
   delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, now);
-  if (gate_ != nullptr) gate_->end(*entry.event, outcome, sender_load_, entry.ticket, flow_time_at_zero_ + now);
+  if (gate_ != nullptr) gate_->end(*entry.claimed, outcome, sender_load_, entry.ticket, flow_time_at_zero_ + now);
   entry.state = state;
   entry.times.ended_at = now;
   --entry.aggregate->in_flight_count;
@@ -413,7 +419,7 @@ void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
     Entry& entry = *aggregate.first;
     // This event was sent before an earlier one failed. To keep the order, it must be sent again after that one.
     if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailureReason);
-    if (stops_aggregate(entry.claim->settings, *entry.event, entry.outcome)) hold_back_followers(entry, now);
+    if (stops_aggregate(entry.claim->settings, *entry.claimed, entry.outcome)) hold_back_followers(entry, now);
     const bool is_last = entry.next_in_aggregate == nullptr && entry.claim->settings.ordering == Ordering::aggregate;
     load_.unblocks_followers = load_.unblocks_followers || is_last;
     remove(entry, now);
@@ -437,7 +443,7 @@ void Window::remove(Entry& entry, Duration now) {
   Claim& claim = *entry.claim;
   claim.ended_indexes.push_back(static_cast<std::size_t>(&entry - claim.entries.data()));
   --claim.open_event_count;
-  load_.retries -= is_retry(*entry.event) ? 1 : 0;
+  load_.retries -= is_retry(*entry.claimed) ? 1 : 0;
   --load_.waiting;
   if (load_.ready_to_record++ == 0) load_.oldest_outcome_at = now;
   const bool is_outage = entry.outcome.kind == Outcome::Kind::unavailable && !entry.outcome.in_doubt;

@@ -13,6 +13,7 @@
 
 #include "flow/sender_load.hpp"
 #include "relay/delivery_time_average.hpp"
+#include "relay/shared_payloads.hpp"
 #include "relay/window_load.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/gate.hpp"
@@ -79,7 +80,8 @@ class Window final : public IWindow {
   // For the side that uses the store.
 
   /// Adds the events of one claim. Returns true if no thread is delivering, in which case the caller must start one.
-  [[nodiscard]] bool add(std::vector<Event> events, ClaimSettings terms);
+  /// With `payloads`, take_ended() returns large events without their payloads.
+  [[nodiscard]] bool add(std::vector<Event> events, ClaimSettings terms, SharedPayloads* payloads = nullptr);
   /// As add(), for events that outlive the window.
   void add_borrowed(std::span<const Event> events, ClaimSettings terms);
   void set_limits(const WindowLimits& limits);
@@ -150,6 +152,8 @@ class Window final : public IWindow {
     std::size_t in_flight_count{0};
   };
   struct Entry : BegunEvent {
+    const Event* claimed{nullptr};  ///< The event with its own state. The sender may get another; see SharedPayloads.
+    std::shared_ptr<const Event> shared{};
     Claim* claim{nullptr};
     Aggregate* aggregate{nullptr};
     Entry* previous_in_aggregate{nullptr};
@@ -180,7 +184,7 @@ class Window final : public IWindow {
     std::optional<Duration> first_batch_began_at{};
   };
 
-  void insert(Claim& claim, std::span<const Event> events);
+  void insert(Claim& claim, std::span<const Event> events, std::span<std::shared_ptr<const Event>> shared = {});
   [[nodiscard]] std::size_t slots_in_use() const noexcept { return std::min(load_.under_way, limits_.slots); }
   [[nodiscard]] WindowLoad current_load();
   [[nodiscard]] Gate::Decision try_to_begin(Entry& entry, std::size_t together, Duration now);

@@ -19,7 +19,7 @@ void Window::check_invariants() const {
       counted.waiting += entry.state == State::waiting || entry.state == State::awaiting_predecessor ? 1 : 0;
       counted.under_way += entry.state == State::under_way ? 1 : 0;
       counted.ready_to_record += entry.state == State::ended ? 1 : 0;
-      counted.retries += entry.state < State::ended && is_retry(*entry.event) ? 1 : 0;
+      counted.retries += entry.state < State::ended && is_retry(*entry.claimed) ? 1 : 0;
       counted.ready += entry.is_ready ? 1 : 0;
       invariant(!entry.is_ready || entry.state == State::waiting, "only an event that waits is ready");
     }

@@ -182,8 +182,13 @@ void Worker::make_lane(Timestamp now) {
   route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
   signing_secret_count_ = one.secrets(now).size();
   parts->waste_limit = static_cast<double>(options.claim.limit);
-  const Lane::Context context{options.stopwatch, bool{options.on_outcomes}, context_.random, context_.telemetry,
-                              context_.log,      parts->waste_limit};
+  const Lane::Context context{options.stopwatch,
+                              bool{options.on_outcomes},
+                              context_.random,
+                              context_.telemetry,
+                              context_.log,
+                              parts->waste_limit,
+                              one.is_webhook() ? context_.payloads.get() : nullptr};
   lane_ = {parts, &parts->lane.emplace(route, options, context)};
 }
 

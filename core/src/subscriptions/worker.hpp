@@ -15,6 +15,7 @@ struct WorkerContext {
   std::function<double()> random;  ///< The function must be thread-safe.
   ITelemetry& telemetry;
   LogSink log;
+  std::shared_ptr<SharedPayloads> payloads{std::make_shared<SharedPayloads>()};  ///< For the webhooks.
 };
 
 /// Returns a function that calls `random` under a lock, as WorkerContext needs it.
