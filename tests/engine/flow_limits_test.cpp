@@ -13,24 +13,24 @@ class Limited : public Flowing {
     send_new(12, overload(), 0s);
     REQUIRE(limits().empty());
     send_new(1, overload(), 0s);
-    REQUIRE(limits() == Limits{{"", "overloaded", 101}});
+    REQUIRE(limits() == Limits{{"", "overloaded", 100}});
   }
 };
 
 TEST_CASE_METHOD(Limited, "a rate is cut once for each round trip with a delivery, and successes raise it again") {
   send_new(1, overload(), 0s);
-  CHECK(rate() == 101);
+  CHECK(rate() == 100);
   const Sent earlier = begin(fresh());
   send_new(1);
   send_new(1, overload(2s), 0s);
   CHECK(rate() == 71);
   send_new(1);
   end(earlier, overload());
-  CHECK(rate() == 72);
+  CHECK(rate() == 71);
   CHECK(flow.starts_allowed_within(1s) == 72);
   now += 1s;
   (void)fill_slots();
-  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time(0) - now) == 218ms);
+  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time(0) - now) == 219ms);
   send_new(300);
   CHECK(rate() > 1400);
   send_new(30);

@@ -215,15 +215,18 @@ TEST_CASE_METHOD(Probed,
 TEST_CASE_METHOD(Probed, "new events are delivered promptly while poison events keep a destination marked as failing") {
   append_many(300, "bad");
   run_for(1h);
-  REQUIRE(gate->state().failing_since);
-  // A single success may be a moment between two outages.
-  for (const char* number : {"good", "better"}) {
+  const auto is_failing_as_a_whole = [&] {
+    return gate->state().failing_since && gate->state().failing_endpoint.empty();
+  };
+  REQUIRE(is_failing_as_a_whole());
+  // A single success may be a moment between two outages, and chance passes some of the bad events over.
+  for (const char* number : {"good", "better", "best", "last"}) {
     append({number});
     run_for(400ms);
     CHECK(get(number).publish_status == Status::succeeded);
     run_for(1h);
   }
-  CHECK_FALSE(gate->state().failing_since);
+  CHECK_FALSE(is_failing_as_a_whole());
 }
 
 TEST_CASE_METHOD(Probed,

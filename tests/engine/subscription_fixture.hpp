@@ -16,6 +16,7 @@ class Subscribing : public Engine {
 
   Subscribing() {
     settings.relay.stopwatch = [this] { return stopwatch; };
+    settings.relay.has_rules_applied = true;  // The tests choose their batches themselves.
     settings.open = [this](const Subscription&, Timestamp) { return make_transport(destination); };
   }
 

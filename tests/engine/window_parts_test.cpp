@@ -100,8 +100,8 @@ TEST_CASE_METHOD(BareWindow, "a sender waits for answers only until the rate let
   CHECK(window.await_paced_start(1s) == 1s);
   Outcome overloaded = Outcome::unavailable("HTTP 429");
   overloaded.in_doubt = overloaded.never_counts = overloaded.overloaded = true;
-  for (int count = 0; count < 40; ++count) send("a", count % 2 == 0 ? Outcome::delivered() : overloaded);
-  for (int count = 0; count < 2; ++count) send("b", overloaded);
+  for (int count = 0; count < 20; ++count) send("a", Outcome::delivered());
+  for (int count = 0; count < 13; ++count) send("b", overloaded);  // A third of the last tries.
   add({"c", "d"});
   REQUIRE(window.begin_next() != nullptr);
   REQUIRE(window.begin_next() == nullptr);

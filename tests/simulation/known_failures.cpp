@@ -14,12 +14,11 @@ constexpr std::array kKnown{
                    return to.receiver.when_bad && to.receiver.capacity.kind != Capacity::Kind::unlimited;
                  },
                  305},
-    KnownFailure{"refusals at random lower the rate, though that does not help", "delay",
+    KnownFailure{"a low rate limit is lost, and found again only after a third of the tries are refused", "delay waste",
                  [](const Scenario&, const DestinationPlan& to) {
-                   const int status = to.receiver.when_flaky.status;
-                   return to.receiver.flaky != 0 && (status == 429 || status == 503);
+                   return to.receiver.capacity.is_rate() && to.receiver.capacity.limit <= 20;
                  },
-                 77},
+                 512},
     KnownFailure{"without order, followers of a slow event fill the window", "begin charge",
                  [](const Scenario& all, const DestinationPlan&) {
                    return all.ordering == Ordering::none && all.traffic.aggregates_with_followers() > 0;

@@ -120,7 +120,7 @@ WindowLimits Lane::update_limits(const WindowLoad& load) {
   return limits;
 }
 
-Lane::Room Lane::room(std::size_t most_events) {
+Lane::Room Lane::room() {
   WindowLoad load = window_.load();
   const WindowLimits most = update_limits(load);
   const std::size_t bytes = options_.claim.max_bytes != 0 ? options_.claim.max_bytes : kMaxClaimBytes;
@@ -131,7 +131,10 @@ Lane::Room Lane::room(std::size_t most_events) {
   const std::size_t used = load.bytes - std::min(load.bytes_of_overdue_claims, bytes);
   const std::size_t all_bytes = options_.overlap ? 2 * bytes : bytes;
   if (used >= all_bytes) return {};
-  std::size_t events = std::min(events_wanted(load, most), most_events);
+  // Events that are ready count against the bound on waste, or many small claims would take as much as a large one.
+  context_.waste_limit = std::clamp(context_.waste_limit, 1.0, 2 * static_cast<double>(options_.claim.limit));
+  const auto unwasted = static_cast<std::size_t>(context_.waste_limit);
+  std::size_t events = std::min(events_wanted(load, most), unwasted - std::min(unwasted, load.ready));
   // Without order, the store goes on handing out followers, so the window claims until it reaches another aggregate or
   // is full. Small claims would get there with the same events, and only cost more commits. So a claim takes at least
   // as many events as there are followers, which doubles their number each time.
@@ -145,11 +148,8 @@ Lane::Room Lane::room(std::size_t most_events) {
 // of them. Counting the events of each endpoint walks the whole window, so that is done only if this limit applies or
 // an endpoint is in trouble.
 Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
-  context_.waste_limit = std::clamp(context_.waste_limit, 1.0, 2 * static_cast<double>(options_.claim.limit));
   was_delivery_forbidden_ = stop_.is_delivery_suspended();
-  const Room free = stop_.forbids_new_deliveries || was_delivery_forbidden_
-                        ? Room{}
-                        : room(static_cast<std::size_t>(context_.waste_limit));
+  const Room free = stop_.forbids_new_deliveries || was_delivery_forbidden_ ? Room{} : room();
   const WindowLoad load = window_.load();
   const WindowLimits limit = update_limits(load);
   WindowOccupancy use{limit.slots * limit.events_per_delivery, load.retries, limit.prefetch_horizon};
@@ -166,12 +166,18 @@ Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
   // A route that takes nothing stays in the request, so that its events do not fall to a later route.
   request.routes.push_back({route_.pattern, pass.events() > 0, pass.endpoints(), pass.retries()});
   if (pass.events() == 0) return pass;
+  // While the oldest events are in doubt, they get no more than the newest got in the claim before, or events that hang
+  // would fill all slots at once. Without a backlog, any claim takes the newest events too.
+  const bool takes_turns = pass.doubts_oldest() && store_may_have_more_;
+  const std::size_t owed = std::exchange(owed_to_oldest_, 0);
+  if (takes_turns && owed > 0) pass.reduce(owed);
+  if (takes_turns && owed == 0) {
+    request.newest_first = true;
+    owed_to_oldest_ = pass.events();
+  }
   request.limit = std::max(request.limit, pass.events());
   request.max_bytes = free.bytes;
   request.probe = request.probe && pass.events() == 1 && route_.gate->is_down();
-  // Without a backlog, any claim takes the newest events too.
-  took_newest_ = pass.doubts_oldest() && store_may_have_more_ && !took_newest_;
-  request.newest_first = request.newest_first || took_newest_;
   if (pass.has_probes()) request.probe_seed = ++probe_rounds_ + static_cast<std::uint64_t>(context_.random() * 0x1p52);
   return pass;
 }

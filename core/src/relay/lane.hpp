@@ -66,7 +66,7 @@ class Lane {
   void find_sender();
 
   /// Returns what the next claim may take, as far as the window is concerned.
-  [[nodiscard]] Room room(std::size_t most = kUnlimited);
+  [[nodiscard]] Room room();
   /// Adds the route to the request, for as many events as the window and the gate take now, but at most `most`.
   [[nodiscard]] Gate::Pass admit(ClaimRequest& request, std::size_t most, Timestamp now);
   /// Call it after each step. Pass false if the claim has shown that the store has no more due events.
@@ -149,7 +149,7 @@ class Lane {
   const SenderInfo default_sender_{&batch_sender_, 1, options_.claim.limit};
   SenderInfo transport_sender_;
   std::atomic<const SenderInfo*> sender_{&default_sender_};
-  bool took_newest_{false};             ///< The last claim had ClaimRequest::newest_first.
+  std::size_t owed_to_oldest_{0};       ///< The size of the last claim, if that had ClaimRequest::newest_first.
   std::uint64_t probe_rounds_{0};       ///< It makes the draws differ even for a caller that has no chance to give.
   bool was_delivery_forbidden_{false};  ///< RelayOptions::may_deliver has forbidden the last claim.
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.
