@@ -306,9 +306,8 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
   for (const auto& [lease, place] : done.dead_lettered) {
-    const std::string_view name = lease->lane->route().name;
     const PendingSettlements::EventInfo& origin = lease->pending_settlements.event_infos[place];
-    telemetry.count("events_dead_total", {name, origin.event_type}, 1);
+    telemetry.count("events_dead_total", {lease->lane->route().name, origin.event_type}, 1);
     undelivered_log_.add_dead(&lease->lane->route(), origin.event_no,
                               lease->pending_settlements.settlements[place].reason);
   }
