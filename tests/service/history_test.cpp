@@ -61,8 +61,8 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
   estimate_next_tries(route, kNow + 5s);
   CHECK(route.destination.next_try == kNow + 1s);
   route.longest_pause = 30s;
-  estimate_next_tries(route, kNow + 5s);
-  CHECK(route.destination.next_try == kNow + 7s);
+  estimate_next_tries(route, kNow + 4500ms);
+  CHECK(route.destination.next_try == kNow + 5s);
 }
 
 TEST_CASE_METHOD(WatchedStore, "a down route's next try is estimated from pauses in proportion to the outage") {

@@ -122,7 +122,7 @@ TEST_CASE_METHOD(TwoStores, "stores share a route's concurrency limit, and one h
   CHECK(eventually([&] { return receiver.begun.count("slow1") == 1; }));
   b.append_numbered({"b1", "b2", "b3"});
   CHECK(eventually([&] { return b.status_of("b3") == Status::succeeded; }));
-  CHECK(lines.count("store b: *=test: is given b1") > 0);
+  CHECK(lines.count("store b: *=test: b1 (") > 0);
   CHECK(lines.count("attempt 1): delivered") > 0);
 
   append_numbered({"slow2"});

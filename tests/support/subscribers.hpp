@@ -27,6 +27,7 @@ class Subscribers {
 
   Subscribers() {
     options.relay.claim.ordering = Ordering::aggregate;
+    options.relay.has_rules_applied = true;  // The tests choose their batches themselves.
     options.relay.stopwatch = [this] { return stopwatch; };
     options.open = [this](const Subscription& one, Timestamp) {
       return std::make_unique<Transport>((*this)[one.name]);

@@ -281,7 +281,7 @@ TEST_CASE("a missing per-aggregate topic fails only that aggregate's event, and 
   const VirtualTime time;
   const std::vector events{destined(0, 0, "homeless"), destined(1, 2, "fine")};
   const auto outcomes = whimsical("{aggregate_id}?timeout=1m&in_flight=1")->deliver(events, kAmple);
-  CHECK(outcomes[0].kind == Outcome::Kind::retry);
+  CHECK((outcomes[0].kind == Outcome::Kind::unavailable && outcomes[0].in_doubt));
   CHECK(outcomes[1].kind == Outcome::Kind::delivered);
 }
 

@@ -147,7 +147,7 @@ TEST_CASE("http: one event's 410 is said of that event, also in a batch, and cos
   }
 }
 
-TEST_CASE("http: a destination that is gone, or down behind its gateway, is not run over, and costs no attempt") {
+TEST_CASE("http: a destination that is gone, or down behind its gateway, costs no attempt") {
   const int status = GENERATE(410, 502);
   HttpServer server([&](const HttpRequest&) { return http_reply(status); });
   for (const std::string mode : {"binary", "batch"}) {
@@ -156,7 +156,8 @@ TEST_CASE("http: a destination that is gone, or down behind its gateway, is not 
     const auto outcomes = open_http(server.url("/?concurrency=2&mode=" + mode))->deliver(sample_events(500), kBudget);
     for (const Outcome& outcome : outcomes)
       CHECK((outcome.kind == Kind::unavailable || outcome.kind == Kind::not_attempted));
-    CHECK(server.requests().size() - before < 20);
+    // A 502 may be the fault of its event alone, so the next one is tried.
+    if (status == 410 || mode == "batch") CHECK(server.requests().size() - before < 20);
   }
 }
 
@@ -171,7 +172,7 @@ TEST_CASE("http: an event that a firewall or gateway refuses fails alone, and it
       std::vector<Event> events = sample_events(20);
       events[3].event_payload = R"({"text":"DROP TABLE"})";
       std::vector<Kind> expected(20, Kind::delivered);
-      expected[3] = Kind::retry;
+      expected[3] = mode == "batch" ? Kind::retry : Kind::unavailable;  // The relay judges that one.
       CHECK(kinds(open_http(server.url("/?concurrency=1&mode=" + mode))->deliver(events, kBudget)) == expected);
     }
 }
@@ -303,13 +304,14 @@ TEST_CASE("http: silence of a destination that answers nobody is an outage") {
   }
 }
 
-TEST_CASE("http: silence on one event of a destination that answers others is that event's failure") {
+TEST_CASE("http: silence on one event of a destination that answers others leaves that event in doubt") {
   HttpServer server([](const HttpRequest& request) {
     return request.headers.at("ce-id") == "E1" ? HttpReply{"", HttpReply::Then::hang} : http_reply(204);
   });
   const std::string timeout = std::to_string(brief_patience().count()) + "s";
   const auto outcomes = open_http(server.url("/?timeout=" + timeout))->deliver(sample_events(3), kBudget);
-  CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::retry, Kind::delivered});
+  CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::unavailable, Kind::delivered});
+  CHECK(outcomes[1].in_doubt);
 }
 
 TEST_CASE("http: an event whose connection breaks when it is alone is left to the relay's judgement") {

@@ -121,7 +121,7 @@ void Lane::settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done) 
   for (std::size_t at = 0; at < ended.events.size(); ++at) {
     const Event& event = ended.events[at];
     Outcome& outcome = ended.outcomes[at];
-    if (options_.debug && ended.times[at].has_begun) options_.debug(route_.name + " " + debug_line(event, outcome));
+    if (options_.debug) options_.debug(route_.name + " " + debug_line(event, outcome));
     context_.waste_limit += is_untried(outcome) ? -1 : 0.5;
     FailureCost cost{outcome.kind};
     if (outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::unavailable)

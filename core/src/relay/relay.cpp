@@ -61,7 +61,6 @@ Relay::Impl::Impl(IEventRepository& repository, std::vector<Route> given_routes,
   const auto own = std::ranges::find_if(routes, [](const Route& route) { return route.transport != nullptr; });
   delivers_beside_steps =
       options_.on_work && policies.size() == 1 && (options_.overlap || own->transport->window_sender() != nullptr);
-  waste_limit_ = static_cast<double>(options_.claim.limit);
   // Another thread can't ask the store for the time.
   Lane::Context context{options_.stopwatch, delivers_beside_steps, random_, telemetry_, log_, waste_limit_};
   if (!delivers_beside_steps) {
@@ -69,6 +68,7 @@ Relay::Impl::Impl(IEventRepository& repository, std::vector<Route> given_routes,
     options_.overlap = false;
     options_.on_outcomes = nullptr;
   }
+  waste_limit_ = static_cast<double>(options_.claim.limit) * (options_.overlap ? 2 : 1);
   for (const Route& route : routes)
     if (route.transport) lanes.emplace_back(route, options_, context).find_sender();
 }

@@ -100,7 +100,7 @@ MUTANTS = [
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
     Mutant("a claim takes events that are not due", "claim", "memory sqlite",
-           [(SELECTION, "if (time > now_ ||", "if ((!MUTANT && time > now_) ||"),
+           [(SELECTION, "if (time > now_ || quota", "if ((!MUTANT && time > now_) || quota"),
             (LIFECYCLE, "return is_claimable(state, input.now) &&",
              "return (MUTANT || is_claimable(state, input.now)) &&")],
            [("next_retry_time <= ?1 AND (next_retry_time, id)", "?1 = ?1 AND (next_retry_time, id)")],
