@@ -168,7 +168,7 @@ TEST_CASE_METHOD(Troubled, "good events pass a burst of events that hang or are 
   receiver.answer = [&](const Event& event, Duration) { return is_bad(event) ? for_bad : Outcome::delivered(); };
   write("bad", 300);
   write("good", 60);
-  run(60, 115s);
+  run(60, 65s);
   CHECK(receiver.delivered == 60);
 }
 

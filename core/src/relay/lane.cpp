@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/utf8.hpp"
+#include "event/aggregate_hash.hpp"
 #include "flow/destination_flow.hpp"
 #include "flow/failure.hpp"
 #include "relay/running.hpp"
@@ -35,6 +36,14 @@ constexpr Duration kSlowStateLifetime = std::chrono::seconds{5};
 /// first half of that, and the last of them may take the route's whole timeout.
 Duration delivery_budget_of(const Route& route, Duration left) {
   return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
+}
+
+/// Sorts a claim so that the aggregate that began last comes first. Each keeps its own order.
+void put_newest_first(std::vector<Event>& events) {
+  std::unordered_map<std::uint64_t, std::size_t> places;
+  const auto key_of = [](const Event& event) { return aggregate_hash(event.aggregate_type, event.aggregate_id); };
+  for (const Event& event : events) places.try_emplace(key_of(event), places.size());
+  std::ranges::stable_sort(events, std::greater{}, [&](const Event& event) { return places.at(key_of(event)); });
 }
 
 void require(bool condition, const char* message) {
@@ -198,6 +207,7 @@ bool Lane::add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, 
   for (std::size_t extra = pass.events(); extra < events.size(); ++extra) release(events[extra], done);
   events.resize(std::min(events.size(), pass.events()));
   if (events.empty()) return false;
+  if (owed_to_oldest_ > 0 && sender_ == &transport_sender_) put_newest_first(events);
   if (options_.debug) options_.debug(route_.name + " is given " + counted(events.size(), "event"));
   // The budget runs from the claim, as the lease does, so it is shorter for a route that has had to wait.
   const Duration left =

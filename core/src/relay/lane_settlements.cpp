@@ -123,6 +123,7 @@ void Lane::settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done) 
     Outcome& outcome = ended.outcomes[at];
     if (options_.debug) options_.debug(route_.name + " " + debug_line(event, outcome));
     context_.waste_limit += is_untried(outcome) ? -1 : 0.5;
+    if (is_untried(outcome) && owed_to_oldest_ > 0) --owed_to_oldest_;
     FailureCost cost{outcome.kind};
     if (outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::unavailable)
       cost = route_.gate->cost_of(event, outcome, ended.claim_settings.condition, route_.retry);
