@@ -1,7 +1,11 @@
 // How long an HTTP connection is kept, and what counts of an answer or a request that is not whole.
 
+#include <netinet/in.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include <array>
 #include <thread>
 
 #include "support/catch.hpp"
@@ -142,6 +146,28 @@ TEST_CASE("http: a lack of file descriptors is not blamed on the receiver") {
   ::setrlimit(RLIMIT_NOFILE, &before);
   CHECK(outcome.kind == Kind::unavailable);
   CHECK_THAT(outcome.reason, Catch::Matchers::StartsWith("no file descriptor left"));
+}
+
+TEST_CASE("http: the rest of a request that has timed out is not sent") {
+  const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
+  const int room = 4096;
+  sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
+  socklen_t size = sizeof address;
+  REQUIRE(::setsockopt(listener, SOL_SOCKET, SO_RCVBUF, &room, sizeof room) == 0);
+  REQUIRE(::bind(listener, reinterpret_cast<sockaddr*>(&address), size) == 0);
+  REQUIRE(::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size) == 0);
+  REQUIRE(::listen(listener, 1) == 0);
+  std::vector<Event> events = sample_events(1);
+  events[0].event_payload = '"' + std::string(50'000, 'x') + '"';
+  const std::string url = "http://127.0.0.1:" + std::to_string(ntohs(address.sin_port)) + "/?timeout=500ms";
+  CHECK(open_http(url)->deliver(events, kBudget).at(0).kind == Kind::unavailable);
+  const int connection = ::accept(listener, nullptr, nullptr);
+  std::array<char, 4096> bytes{};
+  ssize_t sum = 0;
+  for (ssize_t count = 0; (count = ::read(connection, bytes.data(), bytes.size())) > 0;) sum += count;
+  CHECK(sum < 25'000);
+  ::close(connection);
+  ::close(listener);
 }
 
 }  // namespace

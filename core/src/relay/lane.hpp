@@ -149,7 +149,8 @@ class Lane {
   const SenderInfo default_sender_{&batch_sender_, 1, options_.claim.limit};
   SenderInfo transport_sender_;
   std::atomic<const SenderInfo*> sender_{&default_sender_};
-  std::size_t owed_to_oldest_{0};       ///< The size of the last claim, if that had ClaimRequest::newest_first.
+  /// The size of the last claim if that had ClaimRequest::newest_first, less the events that have gone back unsent.
+  std::size_t owed_to_oldest_{0};
   std::uint64_t probe_rounds_{0};       ///< It makes the draws differ even for a caller that has no chance to give.
   bool was_delivery_forbidden_{false};  ///< RelayOptions::may_deliver has forbidden the last claim.
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.

@@ -1,7 +1,9 @@
 #include "http/http_transfer.hpp"
 
+#include <linux/sockios.h>
 #include <netdb.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -36,6 +38,15 @@ bool is_out_of_descriptors() {
   const int spare = ::eventfd(0, EFD_CLOEXEC);
   if (spare >= 0) ::close(spare);
   return spare < 0 && (errno == EMFILE || errno == ENFILE);
+}
+
+/// After a plain close, the kernel goes on sending a request that has timed out. On a slow link, those would take the
+/// time of the next requests, which would time out too. So a connection with unsent bytes is reset.
+int close_socket(void* /*unused*/, curl_socket_t socket) {
+  const linger reset{1, 0};
+  if (int unsent = 0; ::ioctl(socket, SIOCOUTQNSD, &unsent) == 0 && unsent > 0)
+    ::setsockopt(socket, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+  return ::close(socket);
 }
 
 }  // namespace
@@ -208,6 +219,7 @@ void Transfer::set_up() {
       static_cast<long>(std::chrono::ceil<std::chrono::milliseconds>(options_.connect_timeout).count()));
   set(CURLOPT_TCP_KEEPALIVE, 1L);
   set(CURLOPT_MAXLIFETIME_CONN, kConnectionLifeSeconds);
+  set(CURLOPT_CLOSESOCKETFUNCTION, &close_socket);
   set(CURLOPT_DNS_CACHE_TIMEOUT, kAddressKeptSeconds);
   set(CURLOPT_READFUNCTION, &Transfer::give_body);
   set(CURLOPT_READDATA, this);
