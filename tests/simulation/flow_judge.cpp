@@ -202,9 +202,10 @@ Duration FlowJudge::ended(Link& link, Owed& one, const Event& event, Cause cause
     world_.history.count("Retry-After");
   }
   if (cause == Cause::chance) ++one.failures_by_chance;
+  // An event with few attempts has them spread over hours, also if the sender broke. The Auditor checks those delays.
+  const bool has_failed = cause != Cause::none || outcome.kind == Outcome::Kind::retry;
+  if (has_failed && event.max_retry_count < kDefaultAttempts && !world_.scenario.is_tuned()) return 7h;
   if (cause == Cause::none) return 0s;
-  // An event with few attempts has them spread over hours. The Auditor checks those delays.
-  if (event.max_retry_count < kDefaultAttempts && !world_.scenario.is_tuned()) return 7h;
   // After a run of other events' failures, its retry waits for a round.
   return std::max(asked, retry_delay(one.failures_by_chance + 1)) + (receiver_.has_only_outages() ? 0s : kLongestPause);
 }

@@ -27,34 +27,18 @@ PartitionHolder::PartitionHolder(WriteOnceOptions given)
             options.stopwatch),
       is_probe_waiting_(lease.routes()) {}
 
-// Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
-// lease's length, and heartbeats come after a third.
-bool PartitionHolder::is_lease_certainly_valid(Timestamp now) const {
-  return is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
-}
-
 // Returns whether the relay wants partitions of this route. A gate closes as soon as it admits a probe, but the probe
 // still needs a partition in which to find its event.
 bool PartitionHolder::wants_partitions_of(std::size_t route, Timestamp now) const {
   return options.gates.empty() || is_probe_waiting_[route] || options.gates[route]->may_deliver(now);
 }
 
-// Returns whether to renew a lease that is still certainly valid. That is so at once if the relay has begun or ceased
-// to want a route. Otherwise it renews at short intervals, to notice relays that
-// come and go, unless it is "steady": not busy, and for each route either holding all partitions or unable to deliver
-// yet.
-bool PartitionHolder::is_renewal_due(Timestamp now, bool is_busy) const {
-  bool is_steady = !is_busy && !always_holds;
-  for (std::size_t route = 0; route < lease.routes(); ++route) {
-    const bool wanted = lease.share(route).wanted;
-    if (wanted != wants_partitions_of(route, now)) return true;
-    is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
-  }
-  return !is_steady && !is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8));
+bool PartitionHolder::is_checked_lately(Timestamp now) const {
+  return is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8));
 }
 
 void PartitionHolder::keep_lease(IEventRepository& store, Timestamp now) {
-  if (!is_lease_certainly_valid(now) || is_renewal_due(now, false)) renew(store, now);
+  if (!is_checked_lately(now)) renew(store, now);
 }
 
 // Even in trouble, a relay takes the partitions that nobody wants, if its gate admits a claim now.
@@ -81,7 +65,8 @@ bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::s
 }
 
 void PartitionHolder::renew(IEventRepository& store, Timestamp now) {
-  if (renew_lease(store, now, {})) lease_renewed_at_ = now;
+  (void)renew_lease(store, now, {});
+  lease_renewed_at_ = now;
 }
 
 void PartitionHolder::resign(IEventRepository& store) {

@@ -32,7 +32,7 @@ class PartitionHolder {
   PartitionHolder(const PartitionHolder&) = delete;
   PartitionHolder& operator=(const PartitionHolder&) = delete;
 
-  /// Renews the lease unless it is certainly valid and no renewal is due. Throws StorageError.
+  /// Renews the lease, unless that was done within kLeaseCheckInterval. Throws StorageError.
   void keep_lease(IEventRepository& store, Timestamp now);
   /// Takes or renews the lease.
   virtual void renew(IEventRepository& store, Timestamp now);
@@ -45,9 +45,9 @@ class PartitionHolder {
   bool always_holds{false};
 
  protected:
-  [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
+  /// Returns whether the last renewal is so recent that no other relay can have waited long for an answer.
+  [[nodiscard]] bool is_checked_lately(Timestamp now) const;
   [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
-  [[nodiscard]] bool is_renewal_due(Timestamp now, bool is_busy) const;
   /// Asks for a share of each route that the relay can deliver to, and keeps the `busy` partitions of each. Returns
   /// whether the relay needs the lease. The caller then sets `lease_renewed_at_`, once it may rely on that.
   [[nodiscard]] bool renew_lease(IEventRepository& store, Timestamp now, std::span<const Partitions> busy);

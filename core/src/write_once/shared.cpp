@@ -19,6 +19,12 @@ std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
   return route;
 }
 
+// Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
+// lease's length, and heartbeats come after a third.
+bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
+  return is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
+}
+
 // Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
 bool WriteOnce::Shared::is_claiming_often(Timestamp now) const {
   return is_recent(previous_claim_at_, now, options.lease / 4);
@@ -46,6 +52,20 @@ bool WriteOnce::Shared::would_hold_up_other_relays() const {
   return holds_up;
 }
 
+// Returns whether to renew a lease that is still certainly valid. That is so at once if the relay has begun or ceased
+// to want a route. Otherwise it renews at short intervals, to notice relays that
+// come and go, unless it is "steady": not busy, and for each route either holding all partitions or unable to deliver
+// yet.
+bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
+  bool is_steady = !is_claiming_often(now) && !always_holds;
+  for (std::size_t route = 0; route < lease.routes(); ++route) {
+    const bool wanted = lease.share(route).wanted;
+    if (wanted != wants_partitions_of(route, now)) return true;
+    is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
+  }
+  return !is_steady && !is_checked_lately(now);
+}
+
 // Gives up the partitions if the relay must claim rows and is idle, and returns whether both hold. A conflicting relay
 // (one that takes the same events but ignores the lease) waits at its start for this one, so while the lease may still
 // run, the list of relays is checked every kLeaseCheckInterval.
@@ -68,8 +88,7 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
                                                              Timestamp now) {
   is_probe_waiting_[route_of(request)] = request.probe;
   const bool yields = yield_partitions(store, now);
-  if (is_lease_certainly_valid(now) && !must_load_records_ && !is_renewal_due(now, is_claiming_often(now)))
-    return std::nullopt;
+  if (is_lease_certainly_valid(now) && !must_load_records_ && !is_renewal_due(now)) return std::nullopt;
   // The delivery records are read after the lease's entry, because only a relay that changes that entry can add a
   // record.
   std::optional<PartitionLease::Holders> holders;

@@ -70,6 +70,8 @@ class WriteOnce::Shared final : public PartitionHolder {
   std::function<bool(IEventRepository&)> finds_conflicting_relay{};  ///< See WriteOnce::yield_to().
 
  private:
+  [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
+  [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   [[nodiscard]] bool is_claiming_often(Timestamp now) const;
   [[nodiscard]] bool is_all_work_in_rows() const;
   [[nodiscard]] bool would_hold_up_other_relays() const;
