@@ -205,8 +205,8 @@ TEST_CASE("the test kit makes each attempt at its due time, however the time is 
       NewEvent event = paid(std::to_string(count), std::to_string(count));
       const Duration delay = 1s * *rc::gen::inRange(0, 30);
       event.next_retry_time = testing::kRelayStartTime + delay;
-      // With a long streak of failures, the relay would pause.
-      failures[event.event_no] = count <= 5 ? *rc::gen::inRange(0, 4) : 0;
+      // If three events failed in a row, the destination would count as failing, and retries would take turns.
+      failures[event.event_no] = count <= 2 ? *rc::gen::inRange(0, 4) : 0;
       for (int at = 0; at <= failures[event.event_no]; ++at) expected[event.event_no].push_back(delay + at * 7s);
       relay.append(event);
     }

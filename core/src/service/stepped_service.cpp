@@ -65,7 +65,9 @@ class SteppedService::Impl {
     std::vector<Route> routes = plan.open_routes(0);
     routes.front().name = plan.served.routes.front().label;
     const auto no_jitter = [] { return 0.0; };
-    relay_.emplace(*store_, std::move(routes), plan.runner_options().relay, no_jitter, *plan.served.telemetry);
+    RelayOptions relay = plan.runner_options().relay;
+    relay.stopwatch = {};  // Only the store's clock counts, or a test's result would depend on the machine's speed.
+    relay_.emplace(*store_, std::move(routes), std::move(relay), no_jitter, *plan.served.telemetry);
     stored_rules_text_ = std::move(note);
   }
 
