@@ -59,7 +59,7 @@ TEST_CASE("generated receivers are served within the bounds, apart from the know
 }
 
 TEST_CASE("every fault comes up in many histories, and breaks no promise", "[slow]") {
-  const Happened happened = require_right(std::max(150, test_rounds(500)), memory_store(), has_faults, 50);
+  const Happened happened = require_right(std::max(250, test_rounds(500)), memory_store(), has_faults, 50);
   check_came_up(happened, {"answer lost", "buffer full", "call delayed", "clock stepped back", "clock stepped forward",
                            "crash in a call", "disk full", "lease expired", "stale owner fenced", "store away"});
   check_came_up(happened,

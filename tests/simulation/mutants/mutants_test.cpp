@@ -36,7 +36,8 @@ const std::vector<Mutant>& mutants() {
 }
 
 constexpr int kLoad = 50;
-constexpr int kMostHistories = 300;  // most need fewer than ten
+constexpr int kMostHistories = 300;              // most need fewer than ten
+constexpr std::uint64_t kMostSeeds = 5'000'000;  // ends the search if no scenario meets a mutant's condition
 
 // The engine is not optimised here, so only short histories are played.
 bool is_cheap(const Scenario& one) {
@@ -47,7 +48,7 @@ bool is_cheap(const Scenario& one) {
 std::pair<std::uint64_t, Violation> hunt(const StoreKind& kind, const Mutant& mutant) {
   Violation last;
   int tried = 0;
-  for (std::uint64_t seed = mutant.seed; tried < kMostHistories; ++seed) {
+  for (std::uint64_t seed = mutant.seed; tried < kMostHistories && seed - mutant.seed < kMostSeeds; ++seed) {
     const Scenario scenario = Scenario::draw(seed, kLoad);
     if (!is_cheap(scenario) || !mutant.is_among(scenario, scenario.destinations.front())) continue;
     ++tried;
