@@ -27,6 +27,7 @@ waybill_test(engine QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   relay_test.cpp
   route_test.cpp
   runner_rest_test.cpp
+  runner_rules_test.cpp
   runner_store_test.cpp
   runner_test.cpp
   steering_test.cpp
