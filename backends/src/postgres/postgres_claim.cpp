@@ -46,8 +46,9 @@ bool can_use_direct_claim(Store& store, std::span<const Settlement> settlements,
     return false;
   }
   return store.table().traits().has_external_writers && request.restriction == nullptr && !request.probe &&
-         request.partitions.all() && accepts_all(request.routes) && !store.scanner().cursor().engaged() &&
-         store.refused_row_state().skipped_ids.empty() && std::all_of(settlements.begin(), settlements.end(), is_plain);
+         !request.newest_first && request.partitions.all() && accepts_all(request.routes) &&
+         !store.scanner().cursor().engaged() && store.refused_row_state().skipped_ids.empty() &&
+         std::all_of(settlements.begin(), settlements.end(), is_plain);
 }
 
 /// Reads the result of `claim_new`, or returns nullopt if it has declined. Each row has an event's columns, whether the
