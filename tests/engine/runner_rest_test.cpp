@@ -81,7 +81,6 @@ TEST_CASE_METHOD(Resting, "a drain continues while the store reports that its sc
 }
 
 TEST_CASE_METHOD(Resting, "a drain waits for partitions that another relay is about to give up") {
-  database = make_memory_database();  // Renewals go by the store's clock.
   const auto store = make_memory_repository(database);
   PartitionLease other("all", "other", 30s);
   REQUIRE(other.renew(*store));

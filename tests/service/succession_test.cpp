@@ -358,6 +358,14 @@ TEST_CASE_METHOD(ServiceFixture,
   CHECK(eventually([&] { return log.count("holds 64 of 64 partitions") == 2; }));
 }
 
+TEST_CASE_METHOD(Succession, "with --partitions, a write-once relay holds its partitions while it is idle") {
+  options.partitions = true;
+  RelayService service(options, connectors);
+  service.start();
+  CHECK(eventually([&] { return log.count("holds 64 of 64 partitions") == 1; }));
+  CHECK(holds(holder()));
+}
+
 TEST_CASE_METHOD(WatchedStore, "a write-once delivery record for rows that others have finished hides no backlog") {
   (void)plain->append(make_events("finished", 2));
   REQUIRE(plain->cancel({}, "by others", 2) == 2);

@@ -72,7 +72,7 @@ class RouteWorker final : public RelayWorker {
     held_ = Partitions{0};
     try {
       const std::lock_guard lock(holder.mutex);
-      holder.keep_lease(*repository, repository->now());
+      holder.keep_lease(*repository);
       held_ = holder.lease.held(share_.route);
       is_whole = holder.lease.share(share_.route).is_whole;
     } catch (const StorageError&) {

@@ -149,7 +149,7 @@ RunSummary Runner::run(const std::vector<Heartbeat::Renewal>& renewals) {
 void Runner::resign_partitions() try {
   if (!partitions_) return;
   const std::lock_guard lock(partitions_->mutex);
-  partitions_->resign(*store_);
+  partitions_->lease.resign(*store_);
 } catch (const StorageError&) {
   // The lease will run out by itself.
 }

@@ -19,8 +19,6 @@ std::vector<int> held_counts(const PartitionLease& lease) {
 
 }  // namespace
 
-using write_once::is_recent;
-
 PartitionHolder::PartitionHolder(WriteOnceOptions given)
     : options(std::move(given)),
       lease(options.group, options.owner, options.lease, std::max<std::size_t>(options.gates.size(), 1),
@@ -33,12 +31,11 @@ bool PartitionHolder::wants_partitions_of(std::size_t route, Timestamp now) cons
   return options.gates.empty() || is_probe_waiting_[route] || options.gates[route]->may_deliver(now);
 }
 
-bool PartitionHolder::is_checked_lately(Timestamp now) const {
-  return is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8));
-}
-
-void PartitionHolder::keep_lease(IEventRepository& store, Timestamp now) {
-  if (!is_checked_lately(now)) renew(store, now);
+void PartitionHolder::keep_lease(IEventRepository& store) {
+  const Duration begun = options.stopwatch();
+  if (begun < next_check_at_) return;
+  renew_lease(store, store.now(), {});
+  next_check_at_ = begun + check_interval();
 }
 
 // Even in trouble, a relay takes the partitions that nobody wants, if its gate admits a claim now.
@@ -50,8 +47,6 @@ bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::s
         {wanted, busy.empty() ? Partitions{0} : busy[route], !wanted && options.gates[route]->next_time(now) <= now});
   }
   const std::vector<int> before = held_counts(lease);
-  lease_renewed_at_.reset();
-  leased_at_ = now;
   lease.renew_routes(store, demands);
   if (const std::vector<int> after = held_counts(lease); always_holds && options.log && after != before) {
     const auto [fewest, most] = std::minmax_element(after.begin(), after.end());
@@ -62,17 +57,6 @@ bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::s
   for (std::size_t route = 0; route < demands.size(); ++route)
     if (demands[route].wanted || lease.share(route).kept.bits != 0) return true;
   return false;
-}
-
-void PartitionHolder::renew(IEventRepository& store, Timestamp now) {
-  (void)renew_lease(store, now, {});
-  lease_renewed_at_ = now;
-}
-
-void PartitionHolder::resign(IEventRepository& store) {
-  lease_renewed_at_.reset();
-  lease.resign(store);
-  leased_at_.reset();
 }
 
 }  // namespace waybill

@@ -63,7 +63,7 @@ bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
     if (wanted != wants_partitions_of(route, now)) return true;
     is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
   }
-  return !is_steady && !is_checked_lately(now);
+  return !is_steady && !is_recent(lease_renewed_at_, now, check_interval());
 }
 
 // Gives up the partitions if the relay must claim rows and is idle, and returns whether both hold. A conflicting relay
@@ -120,6 +120,8 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector busy(lease.routes(), Partitions{0});
   for (const auto& [id, flight] : active_work.in_flight_events)
     if (flight.is_unclaimed() && !flight.is_partition_lost) busy[flight.route].bits |= flight.keys.partition().bits;
+  lease_renewed_at_.reset();
+  leased_at_ = now;
   const bool is_needed = renew_lease(store, now, busy);
   mark_lost_unless_in_partitions(
       [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
@@ -161,8 +163,10 @@ void WriteOnce::Shared::release_down_route_partitions(IEventRepository& store) t
 }
 
 void WriteOnce::Shared::resign(IEventRepository& store) {
+  lease_renewed_at_.reset();
   mark_lost_unless_in_partitions([](std::size_t) { return Partitions{0}; });
-  PartitionHolder::resign(store);
+  lease.resign(store);
+  leased_at_.reset();
 }
 
 void WriteOnce::Shared::check_lease(IEventRepository& store, Timestamp now) {

@@ -6,6 +6,14 @@
 #include "write_once/partition_holder.hpp"
 
 namespace waybill {
+namespace write_once {
+
+/// Returns whether `time` is less than `length` from now, on either side, because the clock may have been set.
+[[nodiscard]] inline bool is_recent(std::optional<Timestamp> time, Timestamp now, Duration length) {
+  return time && std::chrono::abs(now - *time) < length;
+}
+
+}  // namespace write_once
 
 /// Holds a write-once relay's partition lease, its queue of new events and its unfinished work, and decides when the
 /// lease is taken, renewed and given up.
@@ -33,7 +41,7 @@ class WriteOnce::Shared final : public PartitionHolder {
                                                           Timestamp now);
   /// Takes or renews the lease. It marks as lost the events in flight whose partitions the relay has not held
   /// throughout, and loads the delivery records that other relays have left.
-  void renew(IEventRepository& store, Timestamp now) override;
+  void renew(IEventRepository& store, Timestamp now);
   /// Gives up the partitions if must_claim_rows() holds and no event is unwritten or in flight without a claim. Returns
   /// whether both conditions hold.
   bool yield_partitions(IEventRepository& store, Timestamp now);
@@ -41,7 +49,7 @@ class WriteOnce::Shared final : public PartitionHolder {
   /// Gives up at once the partitions of routes whose destination is down. It keeps them while a probe, which is a
   /// single delivery that tests the destination, is due or is still looking for its event.
   void release_down_route_partitions(IEventRepository& store);
-  void resign(IEventRepository& store) override;
+  void resign(IEventRepository& store);
   /// Unless the lease is certain to hold, reads it and marks as lost the events in partitions that other relays have
   /// taken.
   void check_lease(IEventRepository& store, Timestamp now);
@@ -78,6 +86,10 @@ class WriteOnce::Shared final : public PartitionHolder {
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
   void mark_lost_unless_in_partitions(const std::function<Partitions(std::size_t route)>& partitions_of);
 
+  std::optional<Timestamp> lease_renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
+  /// When the lease was last taken or renewed; empty after resign(). Other relays may wait for this one until a lease's
+  /// length after this.
+  std::optional<Timestamp> leased_at_;
   std::vector<bool> is_in_trouble_;  ///< For each route, whether yield_partitions() last found it left to other relays.
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;
