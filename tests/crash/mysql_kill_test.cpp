@@ -71,6 +71,7 @@ TEST_CASE("MySQL: what was delivered while the server died is recorded when it i
     RunnerOptions running;
     running.relay.claim.owner = "relay";
     running.relay.claim.limit = 10;
+    running.relay.has_rules_applied = true;  // Or its own batch would be logged, before the server has died.
     running.drain = true;
     NoTelemetry telemetry;
     std::atomic<bool> noticed{false};

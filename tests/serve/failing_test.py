@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 import unittest
 
 from server import WAYBILL, Receiver, Reply
@@ -54,7 +55,12 @@ class Failing(unittest.TestCase):
         self.assertNotIn("failing", self.say("check"))
 
     def test_stats_and_metrics_show_a_rate_lowered_by_429_responses_as_overloaded(self):
-        with Receiver(lambda request: 429 if request.number % 5 == 0 else 204) as receiver:
+        accepted = {}
+
+        def hundred_a_second(request):
+            return 204 if accepted.setdefault(time.monotonic_ns() // 10**7, request.number) == request.number else 429
+
+        with Receiver(hundred_a_second) as receiver:
             self.say("subscriptions", "add", "hook", "--to", receiver.url)
             self.relay("--to", receiver.url, "--allow-destination", receiver.url, "--listen", "127.0.0.1:0")
             self.world.put(event(n, n) for n in range(2000))
