@@ -1,5 +1,6 @@
 // Ordinary receivers that must not stall a relay, each for a route and for a subscription, in virtual time.
 
+#include <atomic>
 #include <deque>
 #include <list>
 #include <random>
@@ -32,8 +33,8 @@ struct PlayedReceiver {
   /// It is asked at each tick, with the work that the request has had of a shared processor. nullopt: not yet.
   std::function<std::optional<Outcome>(const Event&, Duration)> answer;
   EndpointFields endpoints{};
-  std::size_t delivered{0};
-  std::size_t failed{0};
+  std::atomic<std::size_t> delivered{0};
+  std::atomic<std::size_t> failed{0};
 };
 
 /// Has 16 slots and a timeout of 10 s, as the HTTP transport has.
@@ -126,7 +127,7 @@ TEST_CASE_METHOD(Troubled, "one backend of four that says it is overloaded does 
   };
   write("e", 1000);
   run(950, 10s);
-  CHECK(receiver.delivered >= 950);
+  CHECK(receiver.delivered.load() >= 950);
 }
 
 TEST_CASE_METHOD(Troubled, "a limiter that counts refused requests gets few of them") {
@@ -137,8 +138,8 @@ TEST_CASE_METHOD(Troubled, "a limiter that counts refused requests gets few of t
   };
   write("e", 1000);
   run(1000, 100s);
-  CHECK(receiver.delivered >= 600);
-  CHECK(receiver.failed <= 600);
+  CHECK(receiver.delivered.load() >= 600);
+  CHECK(receiver.failed.load() <= 600);
 }
 
 TEST_CASE_METHOD(Troubled, "many addresses that share one rate limit are slowed together") {
@@ -150,8 +151,8 @@ TEST_CASE_METHOD(Troubled, "many addresses that share one rate limit are slowed 
   };
   write("e", 2000, 300);
   run(2000, 40s);
-  CHECK(receiver.delivered == 2000);
-  CHECK(receiver.failed <= 500);
+  CHECK(receiver.delivered.load() == 2000);
+  CHECK(receiver.failed.load() <= 500);
 }
 
 TEST_CASE_METHOD(Troubled, "requests that share a slow link are sent few at a time") {
@@ -160,7 +161,7 @@ TEST_CASE_METHOD(Troubled, "requests that share a slow link are sent few at a ti
   };
   write("e", 100);
   run(100, 100s);
-  CHECK(receiver.delivered >= 22);  // 30 are possible.
+  CHECK(receiver.delivered.load() >= 22);  // 30 are possible.
 }
 
 TEST_CASE_METHOD(Troubled, "good events pass a burst of events that hang or are refused") {
@@ -169,7 +170,7 @@ TEST_CASE_METHOD(Troubled, "good events pass a burst of events that hang or are 
   write("bad", 300);
   write("good", 60);
   run(60, 65s);
-  CHECK(receiver.delivered == 60);
+  CHECK(receiver.delivered.load() == 60);
 }
 
 TEST_CASE_METHOD(Troubled, "after an outage, one good event is found behind many that still fail as in the outage") {
@@ -179,7 +180,7 @@ TEST_CASE_METHOD(Troubled, "after an outage, one good event is found behind many
   write("bad", 300);
   write("good", 1);
   run(1, 60s);
-  CHECK(receiver.delivered == 1);
+  CHECK(receiver.delivered.load() == 1);
 }
 
 }  // namespace
