@@ -6,6 +6,7 @@
 
 #include "control/command_note.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/wording.hpp"
 #include "waybill/redaction.hpp"
 
 namespace waybill {

@@ -6,6 +6,7 @@
 #include "control/operator_command_poller.hpp"
 #include "runner/relay_presence.hpp"
 #include "runner/runner.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill {
 
