@@ -31,6 +31,7 @@ class LogWriter(Producer):
         self.outbox.create_existing_table()
         self.logged = trial.ledger.published[store.name]
         self.seen = []  # At these times the first events of `logged` were known to be stored.
+        self.caught_up = []  # At these times all that was logged was known to be stored.
 
     def section(self, in_flight, parent):
         return f'url = "{self.outbox.database.url}?in_flight={in_flight}"\n{self.outbox.mapping(f"{parent}.table")}'
@@ -81,12 +82,20 @@ class LogWriter(Producer):
         now = time.monotonic()
         mark(unseen, committed=now)
         self.seen += [now] * len(unseen)
-        return len(self.seen) == len(self.logged)
+        if len(self.seen) < len(self.logged):
+            return False
+        self.caught_up.append(now)
+        return True
 
     def allow_rereading(self):
-        """The position is saved about once a second, and later if the store keeps the reader waiting."""
+        """The position is saved about once a second, but only between batches.
+
+        A full store can keep the reader within one batch for any time, as other writers may take all room that
+        becomes free. So a row is safe only a while after the reader has had nothing left to store.
+        """
         now = time.monotonic()
-        for event in self.logged[sum(seen < now - self.trial.patience() for seen in self.seen):]:
+        saved = max((at for at in self.caught_up if at < now - self.trial.patience()), default=-math.inf)
+        for event in self.logged[sum(seen <= saved for seen in self.seen):]:
             event.offered_again += 1
             if not self.trial.ledger.keeps_all and event.committed < math.inf:
                 event.committed = now  # An event that is stored anew is not older than a subscription.
