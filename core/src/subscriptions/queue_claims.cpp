@@ -139,7 +139,6 @@ bool DeliveryQueue::rejoin_first_due(std::size_t most) {
 // Returns the first such delivery of each aggregate.
 std::unordered_map<Id, Id> DeliveryQueue::rejoin_due_beside(std::span<const Candidate> candidates) {
   std::unordered_map<Id, Id> first;
-  if (candidates.empty()) return first;
   std::set<Id> apart;
   for (const Candidate& one : candidates) apart.insert(~one.row.aggregate);
   std::vector<HeldDelivery> due;
