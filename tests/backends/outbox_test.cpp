@@ -94,16 +94,17 @@ TEST_CASE_METHOD(OrderService, "outbox: duplicates and conflicts leave the trans
   database->exec("BEGIN IMMEDIATE");
   (void)outbox->append(make_event("E1"));
   const std::vector<NewEvent> batch{same, other, make_event("E2")};
-  const auto results = outbox->append(batch);
+  CHECK(outbox->append(same).status == AppendStatus::duplicate);
+  try {
+    outbox->append(batch);
+    FAIL("the conflict passed in silence");
+  } catch (const EventConflict& conflict) {
+    CHECK(conflict.event_no() == "E1");
+    CHECK(conflict.field() == "event_payload");
+  }
   place("A1");
   database->exec("COMMIT");
 
-  REQUIRE(results.size() == 3);
-  CHECK(results[0].status == AppendStatus::duplicate);
-  CHECK(results[0].id == 1);
-  CHECK(results[1].status == AppendStatus::conflict);
-  CHECK(results[1].difference == "event_payload");
-  CHECK(results[2].status == AppendStatus::inserted);
   CHECK(orders() == 1);
   CHECK(events() == 2);
   CHECK(file.open()->find("E1")->event_payload == R"({"amount":199})");

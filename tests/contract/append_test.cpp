@@ -116,7 +116,6 @@ TEST_CASE_METHOD(Contract, "what is not content makes no conflict", "[append]") 
   }
   SECTION("delivery settings and time") {
     again.max_retry_count = 9;
-    again.next_retry_time = now() + 1h;
     again.create_time = now() - 1h;
   }
   SECTION("the payload's spelling") { again.event_payload = "{\"amount\" : 199 }"; }
@@ -146,6 +145,35 @@ TEST_CASE_METHOD(Contract, "other content under the same number is a conflict an
   CHECK(result.difference == column);
   CHECK(result.id == first.id);
   CHECK(get("E1") == before);
+}
+
+TEST_CASE_METHOD(Contract, "another due time is a conflict, unless the relay may have moved the time", "[append]") {
+  const auto due_at = [&](std::optional<Timestamp> time) {
+    NewEvent event = make_event("E1");
+    event.next_retry_time = time;
+    return append(event);
+  };
+  const Timestamp due = now() + 1h;
+  REQUIRE(due_at(due).status == AppendStatus::inserted);
+  CHECK(due_at(due + 900ms).status == AppendStatus::duplicate);
+  CHECK(due_at(std::nullopt).status == AppendStatus::duplicate);
+  CHECK(due_at(due + 1s).difference == "next_retry_time");
+  CHECK(due_at(due - 2h).status == AppendStatus::conflict);
+
+  clock().advance(2h);
+  Settlement failure = settlement_of(claim().at(0), Command::fail);
+  failure.next_retry_time = now() + 1min;
+  REQUIRE(settle(failure) == SettleStatus::applied);
+  CHECK(due_at(due).status == AppendStatus::duplicate);
+  CHECK(due_at(now() + 1h).status == AppendStatus::conflict);
+}
+
+TEST_CASE_METHOD(Contract, "a repeat of a cancelled event says that it is cancelled", "[append]") {
+  const Event cancelled = add_in(Status::cancelled, "E1");
+  const AppendResult again = append(make_event("E1"));
+  CHECK(again.status == AppendStatus::cancelled);
+  CHECK(again.id == cancelled.id);
+  CHECK(get("E1") == cancelled);
 }
 
 TEST_CASE_METHOD(Contract, "repetitions within one batch are found", "[append]") {

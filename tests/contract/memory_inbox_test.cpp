@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "support/catch.hpp"
+#include "support/inbox_work.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::test::memory_inbox {
@@ -22,6 +23,11 @@ TEST_CASE("the in-memory inbox lets each consumer handle an event once", "[inbox
   CHECK(inbox.consume_once("search", "E1", work));
   CHECK_THROWS_AS(inbox.consume_once("search", std::string(65, 'x'), work), InvalidEvent);
   CHECK(calls == 3);
+}
+
+TEST_CASE("the in-memory inbox keeps the events of different stores apart", "[inbox][once]") {
+  MemoryInbox inbox;
+  check_inbox_origins(inbox);
 }
 
 TEST_CASE("the in-memory inbox does not record an event whose work throws", "[inbox][once]") {

@@ -15,7 +15,7 @@ std::string text(std::size_t value) { return std::to_string(value); }
 std::string text(const std::optional<Timestamp>& value) { return value ? format_time(*value) : "none"; }
 std::string text(const std::optional<Event>& value) { return value ? describe(*value) : "none"; }
 std::string text(AppendStatus status) {
-  return std::array{"inserted", "duplicate", "conflict"}[static_cast<std::size_t>(status)];
+  return std::array{"inserted", "duplicate", "conflict", "cancelled"}[static_cast<std::size_t>(status)];
 }
 std::string text(SettleStatus status) { return status == SettleStatus::applied ? "applied" : "fenced"; }
 std::string text(const Event& event) { return describe(event); }

@@ -69,9 +69,8 @@ TEST_CASE_METHOD(Engine, "each caller gets the answer for its own event") {
   REQUIRE(appender.append(make_event("a")).status == AppendStatus::duplicate);
   NewEvent other = make_event("a");
   other.event_payload = "[1]";
-  const AppendResult conflict = appender.append(other);
-  REQUIRE(conflict.status == AppendStatus::conflict);
-  REQUIRE(conflict.difference == "event_payload");
+  REQUIRE_THROWS_AS(appender.append(other), EventConflict);
+  REQUIRE_THROWS_WITH(appender.submit(other).get(), Catch::Contains("'a'") && Catch::Contains("event_payload"));
 }
 
 TEST_CASE_METHOD(Engine, "an event that breaks a limit does not touch the others of its group") {

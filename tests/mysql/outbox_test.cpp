@@ -80,7 +80,7 @@ TEST_CASE_METHOD(OutboxCalls, "a duplicate and a conflict leave the caller's tra
   program.run("START TRANSACTION");
   program.run("INSERT INTO shop_order VALUES (1, 'one')");
   CHECK(outbox.append(make_event("d")).status == AppendStatus::duplicate);
-  CHECK(outbox.append(conflict).status == AppendStatus::conflict);
+  CHECK_THROWS_AS(outbox.append(conflict), EventConflict);
   CHECK(outbox.append(make_event("e")).status == AppendStatus::inserted);
   program.run("COMMIT");
   CHECK(events() == "3");

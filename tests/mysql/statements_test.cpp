@@ -85,6 +85,7 @@ class Tour : protected OnPrivateServers {
     (void)outbox.append(std::vector<NewEvent>{make_event("e1"), make_event("e2")});
     MysqlInbox inbox(program.handle());
     (void)inbox.consume_once("stock", "e1");
+    (void)inbox.consume_once("stock", {"e1", "eu"});
     (void)inbox.forget(store->now(), 1);
     program.run("COMMIT");
     Proxy proxy(options.port);

@@ -21,7 +21,7 @@ TEST_CASE_METHOD(PostgresDatabase, "an event commits and rolls back with the cal
   event.event_payload = R"({"z": 1.50,  "a": "\u0000 \u00e9", "n": 123456789012345678901234567890})";
   CHECK(outbox.append(event).status == AppendStatus::inserted);
   CHECK(outbox.append(event).status == AppendStatus::duplicate);
-  CHECK(outbox.append(make_event("kept")).status == AppendStatus::conflict);
+  CHECK_THROWS_AS(outbox.append(make_event("kept")), EventConflict);
   run("COMMIT");
   CHECK(value(kCountEvents) == "1");
   CHECK(open_postgres(options())->find("kept").value_or(Event{}).event_payload == event.event_payload);
@@ -157,12 +157,29 @@ TEST_CASE_METHOD(PostgresDatabase, "waybill_append() finds duplicates and confli
     REQUIRE(store->archive(Timestamp::max(), 10) == (is_archived ? 1U : 0U));
     CHECK(append(R"({"b":2,"a":1})") == "duplicate");
     CHECK(append(R"({"a": 1, "b": 2})", R"(, event_headers => '{"traceparent": "x"}')") == "duplicate");
-    CHECK(append(R"({"a": 1, "b": 2})", R"(, event_headers => '{"tenant": "x"}')") == "conflict");
-    CHECK(append(R"({"a": 1, "b": 2})", ", topic => 't'") == "conflict");
-    CHECK(append(R"({"a": "\u0000"})") == "conflict");
+    CHECK_THROWS_WITH(append(R"({"a": 1, "b": 2})", R"(, event_headers => '{"tenant": "x"}')"),
+                      Catch::Contains("was not stored"));
+    CHECK_THROWS_WITH(append(R"({"a": 1, "b": 2})", ", topic => 't'"), Catch::Contains("was not stored"));
+    CHECK_THROWS_WITH(append(R"({"a": "\u0000"})"), Catch::Contains("was not stored"));
     CHECK(value(kCountEvents) == (is_archived ? "0" : "1"));
   }
   CHECK_THROWS_WITH(value("SELECT waybill_append('', 'ORDER', '1', 'PAID', '1')"), Catch::Contains("not be empty"));
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "waybill_append() compares a due time, and tells of a cancelled event", "[outbox]") {
+  const auto append = [&](const std::string& due) {
+    return value("SELECT waybill_append('e1', 'ORDER', '1', 'DUE', '{}', next_retry_time => " + due + ")");
+  };
+  REQUIRE(append("'2200-01-01'") == "inserted");
+  CHECK(append("'2200-01-01'") == "duplicate");
+  CHECK(append("NULL") == "duplicate");
+  CHECK_THROWS_WITH(append("'2200-01-02'"), Catch::Contains("was not stored"));
+  CHECK_THROWS_WITH(append("'2000-01-01'"), Catch::Contains("was not stored"));
+  run("UPDATE biz_outbox_event SET publish_status = 4");
+  CHECK(append("'2200-01-01'") == "cancelled");
+  run("UPDATE biz_outbox_event SET publish_status = 3, next_retry_time = NULL");
+  CHECK(append("'2000-01-01'") == "duplicate");
+  CHECK_THROWS_WITH(append("'2200-01-02'"), Catch::Contains("was not stored"));
 }
 
 }  // namespace

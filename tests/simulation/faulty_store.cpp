@@ -133,7 +133,7 @@ std::vector<AppendResult> FaultyStore::append(std::span<const NewEvent> events) 
     world_.tell([&] {
       std::string line = "appends";
       for (std::size_t at = 0; at < events.size() && at < results.size(); ++at) {
-        constexpr const char* kAnswers[]{"", " (duplicate)", " (conflict)"};
+        constexpr const char* kAnswers[]{"", " (duplicate)", " (conflict)", " (cancelled)"};
         line += ' ' + events[at].event_no + kAnswers[static_cast<std::size_t>(results[at].status)];
       }
       return line;

@@ -39,9 +39,10 @@ void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendR
     const NewEvent& event = events[at];
     const AppendResult& result = results[at];
     const Account* known = accounts_.find(event.event_no);
-    const AppendStatus expected = known == nullptr                    ? AppendStatus::inserted
-                                  : same_content(known->given, event) ? AppendStatus::duplicate
-                                                                      : AppendStatus::conflict;
+    AppendStatus expected = AppendStatus::inserted;
+    if (known != nullptr)
+      expected = known->status == Status::cancelled ? AppendStatus::cancelled : AppendStatus::duplicate;
+    if (known != nullptr && !same_content(known->given, event)) expected = AppendStatus::conflict;
     demand(result.status == expected, "append", [&] { return event.event_no + ": the wrong answer"; });
     if (known != nullptr) {
       demand(result.id == known->id, "append", [&] { return event.event_no + " has another id than before"; });

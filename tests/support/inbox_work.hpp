@@ -1,11 +1,33 @@
 #pragma once
-// What every SQL inbox must do with the function that consume_once() is given.
+// What every inbox must do with origins, and every SQL inbox with the function that consume_once() is given.
 
 #include <string>
 
 #include "support/catch.hpp"
 
 namespace waybill::test {
+
+template <class Inbox>
+void check_inbox_origins(Inbox& inbox) {
+  const auto is_new = [&](const std::string& number, std::string_view origin) {
+    return inbox.consume_once("shards", {number, origin}, [] {});
+  };
+  std::string longest;
+  for (int count = 0; count < 63; ++count) longest += "\u00e9";
+  for (const std::string& start : {std::string{"E"}, longest}) {
+    CHECK(is_new(start + "1", "eu"));
+    CHECK_FALSE(is_new(start + "1", "eu"));
+    CHECK(is_new(start + "1", "us"));
+    CHECK_FALSE(is_new(start + "1", "us"));
+    CHECK_FALSE(is_new(start + "1", ""));
+
+    // This event was first recorded without its origin. Only one store can have sent it.
+    CHECK(is_new(start + "2", ""));
+    CHECK_FALSE(is_new(start + "2", "eu"));
+    CHECK_FALSE(is_new(start + "2", "eu"));
+    CHECK(is_new(start + "2", "us"));
+  }
+}
 
 /// `run` executes a statement on the inbox's connection, and `value` returns the one value of a query as a text.
 template <class Inbox, class Run, class Value>
@@ -38,6 +60,7 @@ void check_inbox_work(Inbox& inbox, Run run, Value value) {
   run("BEGIN");
   CHECK(inbox.consume_once("billing", "E2", [&] { book(2); }));
   CHECK(inbox.consume_once("billing", "E3", [&] { book(4); }));
+  check_inbox_origins(inbox);
   run("COMMIT");
   CHECK(value("SELECT SUM(amount) FROM booked") == "7");
   run("DROP TABLE booked");

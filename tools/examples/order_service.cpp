@@ -82,9 +82,7 @@ class OrderService {
     event.topic = "orders";
     event.event_payload =
         nlohmann::json{{"order", order.id}, {"customer", order.customer}, {"amount_cents", order.amount_cents}}.dump();
-    const waybill::AppendResult result = outbox_.append(event);
-    if (result.status == waybill::AppendStatus::conflict)
-      throw std::runtime_error("event " + event.event_no + " exists with another " + result.difference);
+    outbox_.append(event);
   }
 
   SQLite::Database database_;

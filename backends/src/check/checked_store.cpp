@@ -104,10 +104,11 @@ std::string CheckedStore::number_of(std::int64_t id) const {
 }
 
 std::string CheckedStore::learn(const NewEvent& event, const AppendResult& result) {
-  if (result.status != AppendStatus::inserted)
-    return event.event_no +
-           (result.status == AppendStatus::duplicate ? " is a duplicate" : " conflicts in " + result.difference) +
+  if (result.status != AppendStatus::inserted) {
+    const std::string repeat = result.status == AppendStatus::cancelled ? " was cancelled" : " is a duplicate";
+    return event.event_no + (result.status == AppendStatus::conflict ? " conflicts in " + result.difference : repeat) +
            (result.id == id_of(event.event_no) ? "" : ", with another id than the stored event's");
+  }
   const bool is_right = event.id ? result.id == *event.id : numbers_.empty() || result.id > numbers_.rbegin()->first;
   ids_[event.event_no] = result.id;
   numbers_[result.id] = event.event_no;

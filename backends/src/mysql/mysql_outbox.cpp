@@ -6,7 +6,7 @@
 #include <limits>
 #include <utility>
 
-#include "common/inbox/inbox_savepoint.hpp"
+#include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "mysql/mysql_connection.hpp"
@@ -218,8 +218,9 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
   impl.set_savepoint();
   // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
   require_transaction(impl.connection.handle(), "append");
+  std::vector<AppendResult> results;
   try {
-    return impl.connection.with_statements([&](mysql::Statements& statements) {
+    results = impl.connection.with_statements([&](mysql::Statements& statements) {
       impl.digits.look(statements, events);
       return insert_batch(statements, batch, impl.connection.insert_facts());
     });
@@ -231,6 +232,7 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
     impl.undo();
     throw;
   }
+  return without_conflicts(events, std::move(results));
 }
 
 void MysqlOutbox::rolled_back() noexcept { impl_->lost = false; }
@@ -243,24 +245,29 @@ MysqlInbox::MysqlInbox(MYSQL* connection) : impl_(std::make_unique<Impl>(connect
 
 MysqlInbox::~MysqlInbox() = default;
 
-bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_no) {
+bool MysqlInbox::consume_once(std::string_view consumer, EventIdentity event) {
   impl_->execute("DO 0", "consume_once");
   require_transaction(impl_->handle(), "consume_once");
-  backends::require_inbox_key(consumer, event_no);
+  backends::require_inbox_key(consumer, event.event_no);
   return impl_->with_statements([&](mysql::Statements& statements) {
-    try {
-      return statements.get(texts::inbox_add).add(consumer).add(event_no).run() == 1;
-    } catch (const mysql::ServerError& error) {
-      if (error.number() != mysql::kDuplicateEntry) throw;
-      return false;  // the server undid this statement only
-    }
+    const auto add = [&](std::string_view key) {
+      try {
+        return statements.get(texts::inbox_add).add(consumer, key).run() == 1;
+      } catch (const mysql::ServerError& error) {
+        if (error.number() != mysql::kDuplicateEntry) throw;
+        return false;  // the server undid this statement only
+      }
+    };
+    return backends::record_in_inbox(event, add, [&](std::string_view first, std::string_view last) {
+      return first_integer(statements.get(texts::inbox_count).add(consumer, first, last)).value_or(0);
+    });
   });
 }
 
-bool MysqlInbox::consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work) {
+bool MysqlInbox::consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work) {
   require_transaction(impl_->handle(), "consume_once");
   return backends::consume_under_savepoint(
-      *this, consumer, event_no, work, [&](const std::string& sql) { impl_->execute(sql.c_str(), "consume_once"); });
+      *this, consumer, event, work, [&](const std::string& sql) { impl_->execute(sql.c_str(), "consume_once"); });
 }
 
 std::size_t MysqlInbox::forget(Timestamp before, std::size_t limit) {

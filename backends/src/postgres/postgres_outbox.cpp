@@ -3,7 +3,7 @@
 
 #include "waybill/backends/postgres_outbox.hpp"
 
-#include "common/inbox/inbox_savepoint.hpp"
+#include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "postgres/postgres_connection.hpp"
@@ -103,7 +103,8 @@ AppendResult PostgresOutbox::append(const NewEvent& event) { return append(std::
 std::vector<AppendResult> PostgresOutbox::append(std::span<const NewEvent> events) {
   std::vector<NewEvent> copies;
   backends::Batch batch{backends::prepared(events, impl_->options.limits, impl_->options.next_id, copies)};
-  return impl_->in_transaction("append", [&] { return postgres::insert_batch(impl_->statements(), batch); });
+  return without_conflicts(
+      events, impl_->in_transaction("append", [&] { return postgres::insert_batch(impl_->statements(), batch); }));
 }
 
 struct PostgresInbox::Impl : postgres::BorrowedConnection {
@@ -115,17 +116,20 @@ PostgresInbox::PostgresInbox(pg_conn* connection, const std::string& schema)
 
 PostgresInbox::~PostgresInbox() = default;
 
-bool PostgresInbox::consume_once(std::string_view consumer, std::string_view event_no) {
-  backends::require_inbox_key(consumer, event_no);
-  return impl_->in_transaction("consume_once", [&] {
-    return impl_->statements().get(sql::postgres::inbox_add).add(consumer, event_no).run() == 1;
-  });
+bool PostgresInbox::consume_once(std::string_view consumer, EventIdentity event) {
+  backends::require_inbox_key(consumer, event.event_no);
+  const auto add = [&](std::string_view key) {
+    return impl_->statements().get(sql::postgres::inbox_add).add(consumer, key).run() == 1;
+  };
+  const auto count = [&](std::string_view first, std::string_view last) {
+    return first_integer(impl_->statements().get(sql::postgres::inbox_count).add(consumer, first, last)).value_or(0);
+  };
+  return impl_->in_transaction("consume_once", [&] { return backends::record_in_inbox(event, add, count); });
 }
 
-bool PostgresInbox::consume_once(std::string_view consumer, std::string_view event_no,
-                                 const std::function<void()>& work) {
+bool PostgresInbox::consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work) {
   impl_->require_transaction("consume_once");
-  return backends::consume_under_savepoint(*this, consumer, event_no, work,
+  return backends::consume_under_savepoint(*this, consumer, event, work,
                                            [&](const std::string& sql) { impl_->execute(sql); });
 }
 

@@ -5,7 +5,7 @@
 #include <map>
 #include <mutex>
 
-#include "common/inbox/inbox_savepoint.hpp"
+#include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
 #include "common/schema/schema.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
@@ -206,7 +206,7 @@ std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events)
     // SQLite undoes a single statement by itself.
     auto results = impl_->is_bounded() || events.size() > 1 ? impl_->insert_all_or_none(batch) : impl_->insert(batch);
     impl_->drops.report(impl_->asked.log);
-    return results;
+    return without_conflicts(events, std::move(results));
   });
 }
 
@@ -240,23 +240,26 @@ SqliteInbox::SqliteInbox(sqlite3* connection, std::shared_ptr<const IClock> cloc
 
 SqliteInbox::~SqliteInbox() = default;
 
-bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no) {
+bool SqliteInbox::consume_once(std::string_view consumer, EventIdentity event) {
   require_transaction(impl_->connection, "consume_once");
+  const auto add = [&](std::string_view key) {
+    return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, key, impl_->clock->now()).run() == 1;
+  };
+  const auto count = [&](std::string_view first, std::string_view last) {
+    return first_integer(impl_->statements.get(sql::sqlite::inbox_count).add(consumer, first, last)).value_or(0);
+  };
   try {
-    return reporting_damage(impl_->connection, [&] {
-      return impl_->statements.get(sql::sqlite::inbox_add).add(consumer, event_no, impl_->clock->now()).run() == 1;
-    });
+    return reporting_damage(impl_->connection, [&] { return backends::record_in_inbox(event, add, count); });
   } catch (const StorageError& error) {
     // The table decides, because it also takes keys that are not UTF-8. This only names the field that it refused.
-    if (error.code() == ErrorCode::invalid) backends::require_inbox_key(consumer, event_no);
+    if (error.code() == ErrorCode::invalid) backends::require_inbox_key(consumer, event.event_no);
     throw;
   }
 }
 
-bool SqliteInbox::consume_once(std::string_view consumer, std::string_view event_no,
-                               const std::function<void()>& work) {
+bool SqliteInbox::consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work) {
   require_transaction(impl_->connection, "consume_once");  // The savepoint would begin one.
-  return backends::consume_under_savepoint(*this, consumer, event_no, work, [&](const std::string& sql) {
+  return backends::consume_under_savepoint(*this, consumer, event, work, [&](const std::string& sql) {
     impl_->statements.driver().execute(sql, "consume_once");
   });
 }

@@ -21,7 +21,7 @@ struct AppenderOptions {
   std::size_t max_queue_bytes{0};  ///< as max_queue, for payloads and headers; 0: queue_budget() of memory_budget.hpp
 };
 
-/// What became of an event, or what append() would throw.
+/// What became of an event, or what append() would throw. A conflict is a result here.
 using AppendAnswer = std::variant<AppendResult, std::exception_ptr>;
 
 /// Thread-safe. Owns a writer thread and the repository; works over any store.
@@ -32,8 +32,9 @@ class Appender {
   ~Appender();
 
   /// Blocks until the event is durable and says what became of it. Throws InvalidEvent (this event breaks a limit;
-  /// others of the group are not touched) and StorageError (the group's transaction failed; nothing of it was written).
-  [[nodiscard]] AppendResult append(NewEvent event);
+  /// others of the group are not touched), EventConflict, and StorageError (the group's transaction failed; nothing of
+  /// it was written).
+  AppendResult append(NewEvent event);
   /// The same, without waiting for the commit.
   [[nodiscard]] std::future<AppendResult> submit(NewEvent event);
   /// The same for many that stay together, in order: when the transaction fails, none of them has overtaken another.

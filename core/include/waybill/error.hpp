@@ -60,6 +60,21 @@ class InvalidEvent : public StorageError {
   std::string field_;
 };
 
+/// An event was not stored, because another one has its number (code `invalid`). The caller's transaction is still
+/// usable, and holds the other events of the call.
+class EventConflict : public StorageError {
+ public:
+  EventConflict(std::string event_no, std::string field, const std::string& what)
+      : StorageError(ErrorCode::invalid, what), event_no_(std::move(event_no)), field_(std::move(field)) {}
+  [[nodiscard]] const std::string& event_no() const noexcept { return event_no_; }
+  /// Returns the first column in which the two events differ.
+  [[nodiscard]] const std::string& field() const noexcept { return field_; }
+
+ private:
+  std::string event_no_;
+  std::string field_;
+};
+
 /// A transport as a whole failed: its events count no attempt.
 class TransportError : public std::runtime_error {
  public:

@@ -28,7 +28,8 @@ namespace waybill {
 enum class AppendStatus {
   inserted,
   duplicate,  ///< the number is there (or archived) with the same content: nothing to do
-  conflict,   ///< the number is there with other content: nothing was changed
+  conflict,   ///< the number is there with other content or another due time: nothing was changed
+  cancelled,  ///< as `duplicate`, but the stored event was cancelled, and will not be delivered
 };
 
 struct AppendResult {
@@ -89,7 +90,7 @@ class IEventRepository {
   // Every store implements these. Each call is one transaction.
 
   /// Stores the events in order, all or none, under rising ids. Throws InvalidEvent for one that breaks a limit, and
-  /// `full` when the bounded buffer or the disk has no room.
+  /// `full` when the bounded buffer or the disk has no room. A conflict is a result here; the outboxes throw at it.
   [[nodiscard]] virtual std::vector<AppendResult> append(std::span<const NewEvent> events) = 0;
   [[nodiscard]] virtual std::optional<Event> find(std::string_view event_no) = 0;
   [[nodiscard]] virtual std::vector<Event> query(const EventFilter& filter, const Page& page) = 0;

@@ -8,6 +8,7 @@
 
 #include "base/utf8.hpp"
 #include "waybill/detail/checked_event.hpp"
+#include "waybill/detail/store_requests.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/memory_budget.hpp"
 
@@ -148,11 +149,14 @@ std::future<AppendResult> Appender::submit(NewEvent event) {
   detail::CheckedEvent checked = checked_or_named(std::move(event), impl_->options.limits);
   const auto promise = std::make_shared<std::promise<AppendResult>>();
   std::future<AppendResult> result = promise->get_future();
-  const auto keep = [promise](AppendAnswer answer) {
-    if (auto* written = std::get_if<AppendResult>(&answer))
-      promise->set_value(std::move(*written));
-    else
+  const auto keep = [promise, number = checked.get().event_no](AppendAnswer answer) {
+    auto* const written = std::get_if<AppendResult>(&answer);
+    if (written == nullptr)
       promise->set_exception(std::get<std::exception_ptr>(answer));
+    else if (written->status == AppendStatus::conflict)
+      promise->set_exception(std::make_exception_ptr(conflict_of(number, *written)));
+    else
+      promise->set_value(std::move(*written));
   };
   {
     std::unique_lock lock(impl_->mutex);

@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/utf8.hpp"
 #include "waybill/detail/store_requests.hpp"
 
 namespace waybill {
@@ -44,10 +45,41 @@ void refuse_taken_id(const NewEvent& event) {
                                              ", or a unique key refuses the row");
 }
 
+namespace {
+
+// The stored due time is the writer's only until it has come: a relay then moves it for each retry. So a given time
+// that is earlier than the row's last change proves nothing, unless the row still waits for its first time. A column
+// may have rounded the time to seconds.
+bool asks_for_another_time(const Event& stored, const NewEvent& event) {
+  if (!event.next_retry_time) return false;
+  if (stored.next_retry_time &&
+      std::chrono::abs(*event.next_retry_time - *stored.next_retry_time) < std::chrono::seconds{1})
+    return false;
+  const bool is_scheduled =
+      stored.publish_status == Status::pending && stored.version == 0 && stored.next_retry_time > stored.update_time;
+  return is_scheduled || *event.next_retry_time > stored.update_time;
+}
+
+}  // namespace
+
 AppendResult repetition_of(const Event& stored, const NewEvent& event) {
   std::string difference = content_difference(stored, event);
-  const AppendStatus status = difference.empty() ? AppendStatus::duplicate : AppendStatus::conflict;
-  return {status, stored.id, std::move(difference)};
+  if (difference.empty() && asks_for_another_time(stored, event)) difference = "next_retry_time";
+  if (!difference.empty()) return {AppendStatus::conflict, stored.id, std::move(difference)};
+  return {
+      stored.publish_status == Status::cancelled ? AppendStatus::cancelled : AppendStatus::duplicate, stored.id, {}};
+}
+
+EventConflict conflict_of(std::string_view event_no, const AppendResult& result) {
+  return {std::string(event_no), result.difference,
+          "append: event '" + utf8::for_message(event_no) +
+              "' was not stored, because the event that has this number " + "differs in " + result.difference};
+}
+
+std::vector<AppendResult> without_conflicts(std::span<const NewEvent> events, std::vector<AppendResult> results) {
+  for (std::size_t at = 0; at < results.size(); ++at)
+    if (results[at].status == AppendStatus::conflict) throw conflict_of(events[at].event_no, results[at]);
+  return results;
 }
 
 AppendPlan plan_append(std::span<const NewEvent> events, Timestamp now, const AppendLookups& store,

@@ -35,6 +35,9 @@ SELECT current_setting('transaction_isolation') IN ('read committed', 'read unco
 -- name: inbox_add
 INSERT INTO biz_event_inbox (consumer, event_no, consume_time) VALUES (?, ?, $now) ON CONFLICT DO NOTHING
 
+-- name: inbox_count
+SELECT COUNT(*) FROM biz_event_inbox WHERE consumer = ? AND event_no BETWEEN ? AND ?
+
 -- name: inbox_forget
 DELETE FROM biz_event_inbox
 WHERE ctid = ANY (ARRAY(SELECT ctid FROM biz_event_inbox WHERE consume_time < ? ORDER BY consume_time LIMIT ?))

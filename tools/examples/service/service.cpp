@@ -33,8 +33,11 @@ void place(Connection& db, const Order& order) {
   const std::string id = std::to_string(order.id);
   db.run("INSERT INTO orders " + values_of(order) + " ON DUPLICATE KEY UPDATE id = id");
   const auto placed = waybill::new_event("ORDER_PLACED:" + id, {"ORDER", id}, order);
-  if (db.outbox.append(placed).status == waybill::AppendStatus::conflict)
+  try {
+    db.outbox.append(placed);
+  } catch (const waybill::EventConflict&) {
     std::cerr << "order " + id + " exists with another amount, and stays as it is\n";
+  }
 }
 
 /// An event may arrive twice. The inbox remembers it in the same transaction as the invoice.

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::array<std::string_view, 5> kHttpStatusClasses{"1xx", "2xx", "3xx", "4xx", "5xx"};
 /// The labels are indexed by AppendStatus.
-constexpr std::array<std::string_view, 3> kAppendResultLabels{"inserted", "duplicate", "conflict"};
+constexpr std::array<std::string_view, 4> kAppendResultLabels{"inserted", "duplicate", "conflict", "cancelled"};
 constexpr std::chrono::seconds kAppendErrorLifetime{30};
 
 class CountingStore final : public ForwardingRepository {

@@ -109,7 +109,7 @@ class TracedStore final : public ForwardingRepository {
 
  private:
   static void record(TracedCall& call, std::span<const NewEvent> events, const std::vector<AppendResult>& results) {
-    constexpr std::array<std::string_view, 3> kStatuses{"inserted", "duplicate", "conflict"};
+    constexpr std::array<std::string_view, 4> kStatuses{"inserted", "duplicate", "conflict", "cancelled"};
     call.end(events.size());
     for (std::size_t at = 0; at < events.size(); ++at) {
       const AppendResult& result = results[at];

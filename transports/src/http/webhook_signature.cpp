@@ -52,10 +52,6 @@ void require(bool done) {
   if (!done) throw std::runtime_error("OpenSSL could not sign");
 }
 
-std::string signed_content(std::string_view id, std::string_view timestamp, std::string_view body) {
-  return std::string(id).append(".").append(timestamp).append(".").append(body);
-}
-
 template <class Key>
 std::string hmac_of(const Key& key, std::string_view content) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
@@ -80,6 +76,14 @@ bool is_ed25519_signature(std::string_view signature, std::string_view public_ke
 }
 
 }  // namespace
+
+std::string signed_request(std::string_view id, std::string_view timestamp, std::string_view body) {
+  return std::string(id).append(".").append(timestamp).append(".").append(body);
+}
+
+std::string signed_origin(std::string_view origin, std::string_view signatures) {
+  return std::string(origin).append(" ").append(signatures);
+}
 
 std::string digest_of(std::string_view text) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
@@ -138,8 +142,7 @@ WebhookSigner::~WebhookSigner() = default;
 WebhookSigner::WebhookSigner(WebhookSigner&&) noexcept = default;
 WebhookSigner& WebhookSigner::operator=(WebhookSigner&&) noexcept = default;
 
-std::string WebhookSigner::sign(std::string_view id, std::chrono::seconds timestamp, std::string_view body) const {
-  const std::string content = signed_content(id, std::to_string(timestamp.count()), body);
+std::string WebhookSigner::sign(const std::string& content) const {
   std::string signatures;
   for (const Key& key : keys_) signatures += (signatures.empty() ? "" : " ") + key.sign(content);
   return signatures;
@@ -162,9 +165,7 @@ WebhookVerifier::WebhookVerifier(const std::vector<std::string>& secrets) {
   if (shared_.empty() && public_.empty()) throw ConfigError("receive() needs secrets, or else `unverified`");
 }
 
-bool WebhookVerifier::verifies(std::string_view signatures, std::string_view id, std::string_view timestamp,
-                               std::string_view body) const {
-  const std::string content = signed_content(id, timestamp, body);
+bool WebhookVerifier::verifies(std::string_view signatures, std::string_view content) const {
   std::vector<std::string> digests(shared_.size());
   std::transform(shared_.begin(), shared_.end(), digests.begin(),
                  [&](const auto& key) { return hmac_of(key, content); });

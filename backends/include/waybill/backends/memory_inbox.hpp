@@ -5,7 +5,7 @@
 #include <memory>
 #include <string_view>
 
-#include "waybill/detail/cxx20.hpp"
+#include "waybill/event_identity.hpp"
 
 namespace waybill {
 
@@ -22,8 +22,8 @@ class MemoryInbox {
   ///
   /// While `work` runs, another thread with the same consumer and number waits for the result. If the two would wait
   /// for each other, one gets StorageError `busy`, as from a database. Throws InvalidEvent unless `consumer` and
-  /// `event_no` are UTF-8 of at most 64 characters.
-  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
+  /// the number are UTF-8 of at most 64 characters.
+  bool consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work);
 
  private:
   struct Impl;

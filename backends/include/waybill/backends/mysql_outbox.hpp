@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/event_identity.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/new_event.hpp"
@@ -47,7 +48,7 @@ class MysqlOutbox {
   MysqlOutbox(MysqlOutbox&&) noexcept;
   MysqlOutbox& operator=(MysqlOutbox&&) noexcept;
 
-  /// A duplicate or a conflict leaves the transaction as it was, and so does a failure but for the one below (by
+  /// A duplicate or an EventConflict leaves the transaction as it was, and so does a failure but for the one below (by
   /// SAVEPOINT waybill_append). Throws StorageError `invalid` when no transaction is open: an event without its data is
   /// what an outbox is to prevent. Throws InvalidEvent as IEventRepository::append.
   ///
@@ -55,8 +56,8 @@ class MysqlOutbox {
   /// committed without what came before. So every further append is refused until rolled_back() is called. The same
   /// holds after a lost connection (`unavailable`), and when MariaDB's innodb_snapshot_isolation meets a duplicate that
   /// is newer than the transaction.
-  [[nodiscard]] AppendResult append(const NewEvent& event);
-  [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
+  AppendResult append(const NewEvent& event);
+  std::vector<AppendResult> append(std::span<const NewEvent> events);
 
   /// The caller has rolled back and begins again.
   void rolled_back() noexcept;
@@ -73,10 +74,10 @@ class MysqlInbox {
   explicit MysqlInbox(MYSQL* connection);
   ~MysqlInbox();
   /// True the first time this consumer sees the event: do the work, then commit both. False: done before, skip it.
-  [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  [[nodiscard]] bool consume_once(std::string_view consumer, EventIdentity event);
   /// Calls `work` unless this consumer has handled the event, and returns whether it did. If `work` throws, a savepoint
   /// undoes the number and what `work` wrote, and the exception passes through. `work` must not end the transaction.
-  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
+  bool consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work);
   /// Forgets entries older than `before`, at most `limit`; returns how many.
   [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
 

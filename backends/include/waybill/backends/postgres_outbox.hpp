@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/event_identity.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/new_event.hpp"
@@ -35,12 +36,12 @@ class PostgresOutbox {
   PostgresOutbox(PostgresOutbox&&) noexcept;
   PostgresOutbox& operator=(PostgresOutbox&&) noexcept;
 
-  /// A duplicate, a conflict and an InvalidEvent leave the transaction as it was. So does StorageError `busy` above
-  /// READ COMMITTED, for a duplicate that is newer than the transaction's snapshot. Any other error of the server
+  /// A duplicate, an EventConflict and an InvalidEvent leave the transaction as it was. So does StorageError `busy`
+  /// above READ COMMITTED, for a duplicate that is newer than the transaction's snapshot. Any other error of the server
   /// aborts the transaction, as that of any statement does. Throws StorageError `invalid` if no transaction is open,
   /// and for an id that is taken; other events of the list may then stay in the transaction.
-  [[nodiscard]] AppendResult append(const NewEvent& event);
-  [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
+  AppendResult append(const NewEvent& event);
+  std::vector<AppendResult> append(std::span<const NewEvent> events);
 
  private:
   struct Impl;
@@ -54,10 +55,10 @@ class PostgresInbox {
   explicit PostgresInbox(pg_conn* connection, const std::string& schema = {});
   ~PostgresInbox();
   /// Returns true the first time that this consumer sees the event: do the work then, and commit both.
-  [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  [[nodiscard]] bool consume_once(std::string_view consumer, EventIdentity event);
   /// Calls `work` unless this consumer has handled the event, and returns whether it did. If `work` throws, a savepoint
   /// undoes the number and what `work` wrote, and the exception passes through. `work` must not end the transaction.
-  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
+  bool consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work);
   /// Forgets at most `limit` entries that are older than `before`, and returns their number.
   [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "waybill/event_identity.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/new_event.hpp"
@@ -117,9 +118,9 @@ class SqliteOutbox {
   /// Throws StorageError `invalid` when no transaction is open: an event without its data is what an outbox is to
   /// prevent. Throws InvalidEvent, `full`, `busy` as IEventRepository::append, and then leaves the outbox as it was.
   /// The exception is a call made while another statement of the connection is writing: after that one has thrown, roll
-  /// back.
-  [[nodiscard]] AppendResult append(const NewEvent& event);
-  [[nodiscard]] std::vector<AppendResult> append(std::span<const NewEvent> events);
+  /// back. Throws EventConflict if another event has the number.
+  AppendResult append(const NewEvent& event);
+  std::vector<AppendResult> append(std::span<const NewEvent> events);
 
   /// What a connection that shares the file should have: our busy handler (short naps instead of SQLite's growing
   /// ones), synchronous=FULL, and checkpoints under the write lock in place of the automatic ones (SQLite before 3.51.3
@@ -138,10 +139,10 @@ class SqliteInbox {
   explicit SqliteInbox(sqlite3* connection, std::shared_ptr<const IClock> clock = {});
   ~SqliteInbox();
   /// True the first time this consumer sees the event: do the work, then commit both. False: done before, skip it.
-  [[nodiscard]] bool consume_once(std::string_view consumer, std::string_view event_no);
+  [[nodiscard]] bool consume_once(std::string_view consumer, EventIdentity event);
   /// Calls `work` unless this consumer has handled the event, and returns whether it did. If `work` throws, a savepoint
   /// undoes the number and what `work` wrote, and the exception passes through. `work` must not end the transaction.
-  bool consume_once(std::string_view consumer, std::string_view event_no, const std::function<void()>& work);
+  bool consume_once(std::string_view consumer, EventIdentity event, const std::function<void()>& work);
   /// Forgets entries older than `before`, at most `limit`; returns how many.
   [[nodiscard]] std::size_t forget(Timestamp before, std::size_t limit);
 

@@ -20,6 +20,7 @@
 #include "waybill/backends/memory_inbox.hpp"
 #include "waybill/backends/recording_destination.hpp"
 #include "waybill/detail/stepped_service.hpp"
+#include "waybill/detail/store_requests.hpp"
 #include "waybill/manual_clock.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/relay_service.hpp"
@@ -71,8 +72,10 @@ class TestRelay {
   [[nodiscard]] ManualClock& clock() { return *clock_; }
   [[nodiscard]] RecordingDestination& destination() { return destination_; }
 
-  /// Has the form of SqliteOutbox::append(). Throws InvalidEvent.
-  AppendResult append(const NewEvent& event) { return repository_->append({&event, 1}).front(); }
+  /// Has the form of SqliteOutbox::append(). Throws InvalidEvent and EventConflict.
+  AppendResult append(const NewEvent& event) {
+    return without_conflicts({&event, 1}, repository_->append({&event, 1})).front();
+  }
 
   /// Delivers until nothing is due, while the clock stands. Returns how many events arrived. Throws EndlessRun.
   std::size_t run() { return run_for(Duration{0}); }

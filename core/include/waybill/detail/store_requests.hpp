@@ -24,6 +24,10 @@ void require_sensible(const PublishedRequest& request);
 [[noreturn]] void refuse_taken_id(const NewEvent& event);
 /// What becomes of an appended event whose number is that of `stored`.
 [[nodiscard]] AppendResult repetition_of(const Event& stored, const NewEvent& event);
+[[nodiscard]] EventConflict conflict_of(std::string_view event_no, const AppendResult& result);
+/// Returns the results of an append as a writer gets them. Throws EventConflict for the first that is one.
+[[nodiscard]] std::vector<AppendResult> without_conflicts(std::span<const NewEvent> events,
+                                                          std::vector<AppendResult> results);
 
 /// Applies Command::claim. Returns false, and changes nothing, for an event that is not due or not waiting.
 [[nodiscard]] bool claim_event(Event& event, const ClaimRequest& request, Timestamp now);

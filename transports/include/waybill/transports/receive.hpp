@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/event_identity.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill {
@@ -22,7 +23,7 @@ struct ReceiveOptions {
 };
 
 struct WebhookEvent {
-  std::string event_no;  ///< The number for consume_once(). The signature covers it in every mode.
+  std::string event_no;  ///< The signature covers it in every mode.
   std::string event_type;
   std::string event_source;
   std::optional<std::string> aggregate_type;
@@ -31,6 +32,10 @@ struct WebhookEvent {
   std::string content_type;
   std::string body;  ///< The payload's JSON text exactly as it came, or the bytes of a binary body.
   std::map<std::string, std::string> attributes;  ///< The CloudEvent's attributes, with the event's headers.
+  std::string origin{};  ///< It names the store that sent the event, and is empty if that is unknown or not signed.
+
+  /// Returns what consume_once() takes. It refers to this event.
+  [[nodiscard]] EventIdentity identity() const { return {event_no, origin}; }
 };
 
 /// The request is at fault. The text quotes neither the request nor a secret.
