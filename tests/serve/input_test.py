@@ -10,6 +10,7 @@ import lzma
 import os
 import random
 import re
+import signal
 import sqlite3
 import subprocess
 import unittest
@@ -219,12 +220,44 @@ class Input(unittest.TestCase):
         self.assertEqual(re.findall(r"(E\d) overtakes.*ORDER/1.*line 2", self.put(data, status=3)), ["E4"])
 
     def test_put_stores_or_refuses_each_line_from_a_pipe_without_waiting_for_the_end_of_input(self):
-        put = self.start_put("--batch", "1")
+        put = self.start_put()
         put.stdin.write('{"event_no":\n')
         self.assertIn("line 1: ", put.stderr.readline())
         for number, indent in enumerate([None, 2]):
             put.stdin.write(json.dumps(event(number), indent=indent) + "\n")
             eventually(lambda number=number: self.numbers().endswith(f"E{number}"))
+
+    def test_put_stores_each_row_of_a_table_from_a_pipe_as_it_comes(self):
+        put = self.start_put()
+        put.stdin.write(HEADER)
+        for number in range(3):
+            put.stdin.write(f"E{number},A,1,T,1,t\n")
+            eventually(lambda number=number: self.numbers().endswith(f"E{number}"))
+        put.stdin.write('E3,A,1,T,1,t\nE4,A,1,T,"1')
+        put.stdin.close()
+        self.assertIn("only the rows before this one are stored: line 6", put.stderr.read())
+        self.assertEqual((put.wait(PATIENCE), self.numbers()), (3, "E0 E1 E2 E3"))
+
+    def test_put_stores_the_whole_lines_in_its_pipe_before_a_signal_ends_it(self):
+        for name in ("SIGTERM", "SIGHUP"):
+            put = self.start_put()
+            put.stdin.write(f"{HEADER}{name}-0,A,1,T,1,t\n")
+            eventually(lambda name=name: self.numbers().endswith(f"{name}-0"))
+            put.send_signal(signal.SIGSTOP)
+            os.waitpid(put.pid, os.WUNTRACED)
+            put.stdin.write("".join(f"{name}-{number},A,1,T,1,t\n" for number in range(1, 251)) + "torn,A,1,T,12")
+            put.send_signal(signal.Signals[name])
+            put.send_signal(signal.SIGCONT)
+            self.assertIn("251 inserted", put.stderr.read())
+            self.assertEqual(put.wait(PATIENCE), -signal.Signals[name])
+            self.assertEqual(self.numbers().split()[-1], f"{name}-250")
+
+    def test_put_says_that_a_repeated_event_was_cancelled_and_refuses_another_time_for_it(self):
+        reminder = lines(event(1, next_retry_time="2200-01-01T00:00:00Z"))
+        self.put(reminder)
+        self.world.waybill("cancel", "E1")
+        self.assertRegex(self.put(reminder), "E1 of line 1 was cancelled.*\n.*0 duplicates.*1 cancelled earlier")
+        self.assertIn("next_retry_time differs", self.put(reminder.replace(b"2200", b"2201"), status=3))
 
     def test_put_stores_nothing_of_a_long_json_array_from_a_pipe_if_its_end_is_missing(self):
         data = json.dumps([event(number, event_payload="x" * 60000) for number in range(25)]).encode()

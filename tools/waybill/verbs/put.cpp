@@ -2,8 +2,11 @@
 //
 // An EventReader turns the input into items, each of which is an event or the reason why a record is refused. PutJob
 // reports the refused ones, and collects the events in a batch that flush() appends in one call. For each event the
-// store answers: inserted, duplicate (it has the same event already) or conflict (it has that event number with other
-// content).
+// store answers: inserted, duplicate (it has the same event already), cancelled (it has, and will not send it) or
+// conflict (it has another event with that number).
+//
+// What has been read from a pipe is nowhere else, so the batch is also written when the pipe rests, and a signal takes
+// effect only after that.
 
 #include <unistd.h>
 
@@ -22,6 +25,8 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verb.hpp"
+#include "verbs/deferred_stop.hpp"
+#include "waybill/detail/store_requests.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/detail/encoding.hpp"
@@ -41,6 +46,9 @@ with a header; UTF-8 or UTF-16; plain or gzip. The file type is detected, and so
 A bad line is reported as "line N: reason" and skipped. An event that is there already with the same content is a
 duplicate, which is fine: the same input may be put again after a failure. Nothing is stored from a file that is refused
 as a whole, because it is truncated or can be read in two ways (see --backslash).
+
+Lines from a pipe that stays open are stored as they come. At SIGINT, SIGTERM or SIGHUP, those that are in the pipe are
+stored first.
 
 Exit status: 0 every event is in the store; 1 `put` failed, and prints the line from which to resume; 2 wrong usage;
 3 the input or some lines were refused or in conflict with what is stored.
@@ -70,6 +78,7 @@ struct PutOptions {
 struct PutCounts {
   std::uint64_t inserted{0};
   std::uint64_t duplicates{0};
+  std::uint64_t cancelled{0};
   std::uint64_t conflicts{0};
   std::uint64_t refused{0};
 };
@@ -131,11 +140,13 @@ class OrderingGapTracker {
 /// Reads the input of one run and appends it in batches.
 class PutJob {
  public:
-  PutJob(const PutOptions& options, const Session& session, Observer& observer)
+  PutJob(const PutOptions& options, const Session& session, Observer& observer, std::optional<DeferredStop>& stop)
       : options_(options),
         session_(session),
         repository_(observer.trace_store(session.open_receiving())),
-        input_(options.file) {}
+        input_(options.file) {
+    if (input_.is_pipe()) input_.watch(stop.emplace().descriptor(), [this] { flush(); });
+  }
 
   int run();
 
@@ -152,6 +163,8 @@ class PutJob {
   void show_progress(std::uint64_t line);
   void clear_progress();
   [[nodiscard]] int report_store_failure(const StorageError& error);
+  [[nodiscard]] int report_refused_input(const input::FormError& error);
+  [[nodiscard]] int report_signal();
   [[nodiscard]] std::string summary() const;
   void print_json() const;
 
@@ -205,7 +218,7 @@ void PutJob::warn(const std::string& warning) {
 bool PutJob::may_conflict(const NewEvent& event) {
   if (!event_numbers_in_batch_.insert(event.event_no).second) return true;
   const auto stored = repository_->find(event.event_no);
-  return stored && !content_difference(*stored, event).empty();
+  return stored && repetition_of(*stored, event).status == AppendStatus::conflict;
 }
 
 void PutJob::process_input_item(input::Item& item) {
@@ -244,7 +257,7 @@ void PutJob::read_all() {
   });
   while (!stopped_at_) {
     input::Item* item = items.next();
-    if (item == nullptr) break;
+    if (item == nullptr || stopped_at_) break;
     process_input_item(*item);
     show_progress(item->place.line);
   }
@@ -264,6 +277,12 @@ void PutJob::record_append_result(std::size_t index, const AppendResult& result)
         session_.tell("event " + event.event_no + " of line " + std::to_string(entry.place.line) + " is stored as " +
                       *number + ": another sender has its number");
       }
+      break;
+    case AppendStatus::cancelled:
+      ++counts_.cancelled;
+      clear_progress();
+      session_.tell("event " + event.event_no + " of line " + std::to_string(entry.place.line) +
+                    " was cancelled, and will not be sent; to send it, give it another number");
       break;
     case AppendStatus::duplicate:
       ++counts_.duplicates;
@@ -328,13 +347,14 @@ void PutJob::clear_progress() {
 std::string PutJob::summary() const {
   return "put: " + std::to_string(counts_.inserted) + " inserted, " + std::to_string(counts_.duplicates) +
          " duplicates, " + std::to_string(counts_.conflicts) + " conflicts, " + std::to_string(counts_.refused) +
-         " refused";
+         " refused" + (counts_.cancelled > 0 ? ", " + std::to_string(counts_.cancelled) + " cancelled earlier" : "");
 }
 
 void PutJob::print_json() const {
   if (!session_.common.json) return;
   print_line(object_text({{"inserted", counts_.inserted},
                           {"duplicates", counts_.duplicates},
+                          {"cancelled", counts_.cancelled, counts_.cancelled > 0},
                           {"conflicts", counts_.conflicts},
                           {"refused", counts_.refused},
                           {"complete", !stopped_at_},
@@ -358,22 +378,47 @@ int PutJob::report_store_failure(const StorageError& error) {
   return kFailed;
 }
 
+int PutJob::report_refused_input(const input::FormError& error) {
+  clear_progress();
+  ++counts_.refused;
+  stopped_at_ = input::Place{1};
+  print_json();
+  const char* const outcome = entries_read_ == 0   ? "nothing is stored: "
+                              : reader_->is_live() ? "only the rows before this one are stored: "
+                                                   : "the file has changed meanwhile: ";
+  session_.complain("put", outcome + std::string{error.what()});
+  return kNotAccepted;
+}
+
+int PutJob::report_signal() {
+  clear_progress();
+  stopped_at_ = input::Place{1};
+  print_json();
+  if (reader_)
+    session_.tell(summary() + "; stopped by a signal");
+  else
+    session_.complain("put", "nothing is stored: a signal came before the end of the input");
+  return kFailed;
+}
+
 int PutJob::run() {
   try {
-    read_all();
+    try {
+      read_all();
+    } catch (const StorageError&) {
+      throw;
+    } catch (...) {  // However the input ends, what was read is kept.
+      flush();
+      throw;
+    }
   } catch (const StorageError& error) {
     if (batch_locations_.empty()) throw;
     return report_store_failure(error);
   } catch (const input::FormError& error) {
-    clear_progress();
-    ++counts_.refused;
-    stopped_at_ = input::Place{1};
-    print_json();
-    session_.complain("put", (entries_read_ == 0 ? "nothing is stored: " : "the file has changed meanwhile: ") +
-                                 std::string{error.what()});
-    return kNotAccepted;
-  } catch (const std::system_error&) {  // the input broke off: what was read is kept
-    flush();
+    return report_refused_input(error);
+  } catch (const input::InputStopped&) {
+    return report_signal();
+  } catch (const std::system_error&) {
     clear_progress();
     session_.tell(summary());
     throw;
@@ -407,9 +452,10 @@ Action define_put(CLI::App& app, Session& session) {
   session.add_otlp_option(app);
   app.footer(kPutExamples);
   return [options, &session] {
+    std::optional<DeferredStop> stop;  // It outlives the store's connection and the export of traces.
     const std::unique_ptr<Observer> observer = session.observer();
     const auto exporting = observer->start_exporting({});
-    return PutJob{*options, session, *observer}.run();
+    return PutJob{*options, session, *observer, stop}.run();
   };
 }
 

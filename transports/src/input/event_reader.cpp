@@ -2,8 +2,8 @@
 // further: it may be a CloudEvent, or spell its keys and values in another way (spelling.hpp).
 //
 // The constructor builds the pipeline: gunzip, conversion to UTF-8, and a "framing" that splits the text into records,
-// either as a table (CSV, TSV) or as JSON. A `live` input is a pipe that stays open. It is always framed as plain JSON,
-// without those stages.
+// either as a table (CSV, TSV) or as JSON. A `live` input is a pipe that stays open. It is framed as it is, without
+// the first two stages.
 
 #include "waybill/transports/detail/event_reader.hpp"
 
@@ -112,9 +112,10 @@ EventReader::EventReader(ISource& source, ReadOptions options)
     if (decoded_input_->holds(kGzipMark))
       add_decoding_stage(inflating(*decoded_input_, Wrapper::gzip, inflate_bytes_left_));
     if (auto decoded = decoding(*decoded_input_, options_.encoding)) add_decoding_stage(std::move(decoded));
-    framing_ = table_framing(*decoded_input_, options_);
-    is_plain_json_lines_ = decoding_stages_.empty() && !framing_ && !opens_array(*decoded_input_);
   }
+  framing_ = table_framing(*decoded_input_, options_);
+  is_table_ = framing_ != nullptr;
+  can_be_live_ = options_.live || (decoding_stages_.empty() && (is_table_ || !opens_array(*decoded_input_)));
   if (!framing_) framing_ = json_framing(*decoded_input_, options_);
 }
 

@@ -27,8 +27,8 @@ struct Item {
 };
 
 /// Reads events in linear time, and with only the memory that the longest record needs. Thread-confined. Unless the
-/// input is `live`, any call may throw FormError for the input as a whole, even after many good events. So store no
-/// event before the end, or before check() of a second reader has passed. The source's exceptions pass through.
+/// input is `live` JSON, any call may throw FormError for the input as a whole, even after many good events. So store
+/// no event before the end, or before check() of a second reader has passed. The source's exceptions pass through.
 class EventReader {
  public:
   /// Borrows the source.
@@ -40,7 +40,9 @@ class EventReader {
   void check();
   /// Returns whether the input is uncompressed UTF-8 with JSON objects in lines. Only such an input can be resumed from
   /// an event's line, as with `tail -n +LINE`.
-  [[nodiscard]] bool is_lines() const { return is_plain_json_lines_ && !decoded_input_->counts_returns(); }
+  [[nodiscard]] bool is_lines() const { return can_be_live_ && !is_table_ && !decoded_input_->counts_returns(); }
+  /// Returns whether the input is uncompressed UTF-8 whose events stand each by itself, as rows or outside of an array.
+  [[nodiscard]] bool can_be_live() const { return can_be_live_; }
   /// Returns whether next() may wait for a producer.
   [[nodiscard]] bool is_live() const { return options_.live; }
 
@@ -61,7 +63,8 @@ class EventReader {
   std::vector<std::unique_ptr<ISource>> decoding_stages_;
   Window* decoded_input_{&raw_input_};  ///< The output of the last stage.
   std::unique_ptr<IFraming> framing_;
-  bool is_plain_json_lines_{true};
+  bool is_table_{false};
+  bool can_be_live_{false};
   bool last_was_cloudevent_;  ///< The last record was a CloudEvent, so the next is tried as one first.
   std::set<std::string> reported_warnings_;
 };

@@ -26,8 +26,8 @@ struct ReadOptions {
   Backslash backslash{Backslash::unknown};
   bool decode_payload{false};  ///< A payload that is a string with JSON in it becomes that JSON.
   bool is_json{false};         ///< A leading bracket always opens an array, and is never just a bad line.
-  /// The input is a stream whose events are stored as they come. It can't be refused as a whole any more, so a fault
-  /// refuses only its own line. It must be JSON in UTF-8, without compression.
+  /// The input is a stream whose events are stored as they come. It can't be refused as a whole any more, so in JSON a
+  /// fault refuses only its own line. It must be UTF-8, without compression.
   bool live{false};
   std::size_t max_record{8U << 20};  ///< The most bytes of one event's text, which bounds the memory.
   /// Lets the reader return an event in Item::checked, whose type proves that its JSON is valid, instead of
