@@ -54,7 +54,7 @@ Finding replay_finding(Statements& statements) {
   if (indexes.find("idx_published") != indexes.end()) return {Level::ok, "replay-index", "there", {}};
   return {Level::ok,
           "replay-index",
-          "not there; needed only where subscribers of zmq+pub: replay: " + std::string(kPublishedIndexSql),
+          "not there; a zmq+pub: route makes it, if its user may: " + std::string(kPublishedIndexSql),
           {}};
 }
 

@@ -19,6 +19,13 @@ std::string_view Store::missing_replay_index_ddl() {
   return indexes_of(rows(), "biz_outbox_event").contains("idx_published") ? "" : kPublishedIndexSql;
 }
 
+void Store::build_replay_index() {
+  Connection own(remote::patient(options_, std::chrono::hours{24}));
+  if (own.has_other_primaries()) throw StorageError(ErrorCode::denied, "a cluster stops its writers meanwhile");
+  own.execute("SET lock_wait_timeout = 1");  // Writers wait behind an ALTER TABLE that waits.
+  own.change_schema(std::string(kPublishedIndexSql) + ", LOCK = NONE");
+}
+
 }  // namespace waybill::mysql
 
 std::unique_ptr<waybill::IEventRepository> waybill::open_mysql(const MysqlOptions& options) {

@@ -24,6 +24,7 @@ class Store final : public remote::Store {
                                   std::string_view columns) override;
   bool has_indexed_backlog(Statements& view) override;
   std::string_view missing_replay_index_ddl() override;
+  void build_replay_index() override;
 
  private:
   std::unique_ptr<remote::Connection> connect() override { return std::make_unique<Connection>(options_); }

@@ -159,7 +159,18 @@ std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filt
 
 std::string_view Store::missing_replay_index_ddl() {
   Statement& index = rows().get(sql::postgres::has_index).add("idx_outbox_published", backends::kOutboxName);
-  return first_integer(index) == 1 ? "" : "`waybill init --indexes full`";
+  const bool is_there = first_integer(index) == 1 && rows().integer(sql::postgres::has_unfinished_replay_index) == 0;
+  return is_there ? "" : "`waybill init --indexes full`";
+}
+
+// A concurrent build that fails leaves an index that serves nothing, so the next try drops that first.
+void Store::build_replay_index() {
+  Connection own(remote::patient(options_, std::chrono::hours{24}));
+  const std::string schema = schema_prefix(options_.schema);
+  if (own.statements().integer(sql::postgres::has_unfinished_replay_index) != 0)
+    own.pipeline().execute("DROP INDEX CONCURRENTLY " + schema + "idx_outbox_published");
+  own.pipeline().execute("CREATE INDEX CONCURRENTLY IF NOT EXISTS idx_outbox_published ON " + schema +
+                         "biz_outbox_event (last_publish_time, id) WHERE publish_status = 2");
 }
 
 std::unique_ptr<backends::StoreTimeFormat> times_of(Store& store, OpenMode /*mode*/) {

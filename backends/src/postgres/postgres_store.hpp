@@ -32,6 +32,7 @@ class Store final : public remote::Store {
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
   std::string_view missing_replay_index_ddl() override;
+  void build_replay_index() override;
 
  private:
   std::unique_ptr<remote::Connection> connect() override;

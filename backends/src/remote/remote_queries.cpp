@@ -15,15 +15,23 @@ namespace {
 using backends::Table;
 using backends::View;
 
-/// Returns whether the index for replays exists, and warns once if not. It is not created here, because the user
-/// decides when a large table gets an index. Without it, each page reads the whole table.
+/// Returns whether the index for replays exists. Only stores that replay have it, since it costs each delivery a write.
+/// So the first replay builds it, beside the application's writes. If that fails, each page reads the whole table.
 bool has_replay_index(Store& store) {
   const std::string_view remedy = store.missing_replay_index_ddl();
   if (remedy.empty()) return true;
-  if (const LogSink& log = store.settings().log;
-      log && !std::exchange(store.state_between_calls().slow_replay_logged, true))
-    log(LogLevel::warning, "replay reads the whole table for each page; it is quick with: " + std::string(remedy));
-  return false;
+  if (std::exchange(store.state_between_calls().has_tried_replay_index, true)) return false;
+  const auto tell = [&](LogLevel level, const std::string& line) {
+    if (store.settings().log) store.settings().log(level, line);
+  };
+  try {
+    tell(LogLevel::info, "building the index for replays");
+    store.build_replay_index();
+  } catch (const StorageError& error) {
+    tell(LogLevel::warning, "replay reads the whole table for each page, because its index can't be built (" +
+                                std::string(error.what()) + "); it is quick with: " + std::string(remedy));
+  }
+  return store.missing_replay_index_ddl().empty();
 }
 
 }  // namespace

@@ -64,7 +64,7 @@ class Store : public backends::OpenStore {
     /// The hashes that the last claim or wait has read, and with which the next wait compares to detect new work
     /// (remote_watch.hpp). If there are none, the next wait ends at once.
     std::optional<ChangeTokens> change_tokens{};
-    bool slow_replay_logged{false};
+    bool has_tried_replay_index{false};
     /// Table::late_change_token() as has_news() last read it, or 0 after a claim that brought events.
     std::int64_t late_change_token{0};
   };
@@ -118,6 +118,8 @@ class Store : public backends::OpenStore {
   [[nodiscard]] virtual bool has_indexed_backlog(Statements& /*view*/) { return true; }
   /// Returns the statement that creates the index for replays, or nothing if that exists.
   [[nodiscard]] virtual std::string_view missing_replay_index_ddl() = 0;
+  /// Builds it on a connection of its own, and holds up no writer for more than a second. Throws StorageError.
+  virtual void build_replay_index() = 0;
 
   /// Like write(), but throws CommitOutcomeUnknown if the COMMIT gets no answer, so that the caller can look up its
   /// outcome.

@@ -83,6 +83,11 @@ SELECT EXISTS (
     SELECT FROM pg_index JOIN pg_class ON pg_class.oid = indexrelid WHERE indrelid = to_regclass($schema || $2)
       AND (relname = $1::text::name OR relname::text ~ ('^' || left($1, 60) || '_[0-9][0-9]?$')))
 
+-- name: has_unfinished_replay_index
+SELECT EXISTS (
+    SELECT FROM pg_index WHERE indrelid = to_regclass($schema || 'biz_outbox_event')
+      AND indexrelid = to_regclass($schema || 'idx_outbox_published') AND NOT indisvalid)
+
 -- name: free_index_name
 -- $1 its usual name, $2 its table, which need not exist yet.
 SELECT name FROM generate_series(1, 99) AS number,
