@@ -154,6 +154,7 @@ if(WAYBILL_WITH_ZMQ)
     src/zmq/ack_transport.cpp
     src/zmq/doorkeeper.cpp
     src/zmq/epoch_log.cpp
+    src/zmq/follower.cpp
     src/zmq/listener.cpp
     src/zmq/pub_transport.cpp
     src/zmq/publication.cpp

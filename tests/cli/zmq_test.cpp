@@ -31,8 +31,7 @@ class Site {
   Site() { cli.init(); }
 
   void start_relay(const std::string& options = {}) {
-    relay = cli.start(
-        {"relay", "--to", url() + "?replay=" + path("replay") + "&heartbeat=100ms" + options, "--lease", "1s"});
+    relay = cli.start({"relay", "--to", url() + "?heartbeat=100ms" + options, "--lease", "1s"});
   }
   [[nodiscard]] std::string url() const { return "zmq+pub+ipc://" + path("pub"); }
   [[nodiscard]] std::string path(const std::string& name) const { return cli.path(name).string(); }
@@ -85,6 +84,10 @@ TEST_CASE("subscribe prints what stdout: would, and a state file makes a restart
   const Json line = parse_lines(read_file(site.path("one"))).front();
   CHECK(line.at("data").at("no") == "E1");
   CHECK(line.at("subject") == "ORDER/1");
+  REQUIRE(
+      site.subscribe("three", {"--state", site.path("state"), "--rewind", "1h", "--count", "5"})->wait().exit_code ==
+      0);
+  CHECK(site.numbers("three") == names(1, 5));
 }
 
 TEST_CASE("a subscriber that is killed loses nothing that it had not printed") {
@@ -107,6 +110,21 @@ TEST_CASE("a subscriber that is killed loses nothing that it had not printed") {
   const int again = std::stoi(after.front().substr(1));
   CHECK(again <= static_cast<int>(before.size()) + 1);
   CHECK(after == names(again, 2001));
+}
+
+TEST_CASE("lines that are still in the pipe when its reader ends come again") {
+  Site site;
+  site.start_relay();
+  site.cli.put(numbered(1, 20));
+  REQUIRE(site.delivered(20));
+  ProcessOptions options;
+  options.program = "/bin/sh";
+  options.arguments = {"-c", R"("$0" subscribe "$1" --state "$2" --from start | read -r line)", WAYBILL_COMMAND,
+                       site.url(), site.path("state")};
+  options.errors = site.cli.path("first.err");
+  REQUIRE(Process(options).wait().exit_code == 0);
+  REQUIRE(site.subscribe("two", {"--state", site.path("state"), "--count", "19"})->wait().exit_code == 0);
+  CHECK(std::stoi(site.numbers("two").front().substr(1)) <= 2);
 }
 
 TEST_CASE("a relay that is killed and started again: every event once behind the subscriber's filter") {

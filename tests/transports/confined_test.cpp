@@ -244,7 +244,7 @@ TEST_CASE("confined: URL options that name a file, proxy, socket or environment 
     for (const OptionSpec& spec : entry.options) {
       if (!spec.name.ends_with("_file") && std::find(others.begin(), others.end(), spec.name) == others.end()) continue;
       CHECK_THROWS_WITH(
-          check_confined(builtin_registry(), scheme + "://h.test/a?" + std::string{spec.name} + "=no", nullptr),
+          check_confined(builtin_registry(), scheme + "://h.test/a?" + std::string{spec.name} + "=yes", nullptr),
           Contains(std::string{spec.name} + " is for routes"));
       ++refused;
     }

@@ -260,8 +260,7 @@ TEST_CASE("shaping: fields and templates also apply to the structured and batch 
   write_file(file, times(20'000, "1"));
   CHECK_THROWS_WITH(open_http("stdout:?template_file=" + file), Contains(file) && Contains("16 KiB"));
 #ifdef WAYBILL_WITH_ZMQ
-  CHECK_THROWS_WITH(open_http("zmq+pub+ipc://" + out + "1?fields=a&replay=" + out + "2"),
-                    Contains("as they are stored"));
+  CHECK_THROWS_WITH(open_http("zmq+pub+ipc://" + out + "1?fields=a"), Contains("as they are stored"));
 #endif
 }
 

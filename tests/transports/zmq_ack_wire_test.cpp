@@ -181,7 +181,7 @@ TEST_CASE("an event is delivered only when both subscribers that it needs have a
   CHECK(batch.get() == "-+-");
 }
 
-TEST_CASE("a reconnecting subscriber gets the unacknowledged events, and its old connection may still ack") {
+TEST_CASE("a reconnecting subscriber gets the unacknowledged events, and its old connections may still ack") {
   AckBed bed({"a"}, 0, never_resent());
   BareMember first(bed, "a");
   auto batch = offer_batch(bed, 4);
@@ -200,7 +200,7 @@ TEST_CASE("a reconnecting subscriber gets the unacknowledged events, and its old
   first.sync();
   second.sync();
   third.socket.close();
-  CHECK(batch.get() == "++--");
+  CHECK(batch.get() == "+++-");
 }
 
 TEST_CASE("only what is not acknowledged is sent again on the same connection") {

@@ -385,7 +385,7 @@ TEST_CASE("a store that can't be replayed from is refused at the start") {
   bed.options.open_store = [] { return std::make_unique<Adopted>(make_memory_repository()); };
   CHECK_THROWS_AS(bed.restart(), ConfigError);
   bed.options.open_store = {};
-  CHECK_THROWS_WITH(bed.restart(), Catch::Matchers::Contains("needs a store"));
+  CHECK_THROWS_WITH(bed.restart(), Catch::Matchers::Contains("add replay=no"));
 }
 
 TEST_CASE("10,000 topics are told apart") {

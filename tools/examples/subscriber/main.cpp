@@ -1,6 +1,6 @@
 // Prints the events that a relay publishes over ZeroMQ. After a restart it first gets those that it has missed.
 //
-//   waybill relay --store sqlite:shop.db --to 'zmq+pub+ipc:///run/shop/pub?replay=/run/shop/replay'
+//   waybill relay --store sqlite:shop.db --to 'zmq+pub+ipc:///run/shop/pub?socket_mode=0660'
 //   subscriber zmq+pub+ipc:///run/shop/pub subscriber.state order.
 
 #include <csignal>

@@ -27,7 +27,7 @@ receive_until() {
 }
 
 "$waybill" init
-"$waybill" relay --to "zmq+pub+ipc://$folder/pub?replay=$folder/replay" &
+"$waybill" relay --to "zmq+pub+ipc://$folder/pub?socket_mode=0660" &
 publish E1 order.placed
 receive_until E1
 publish E2 stock.taken

@@ -1,7 +1,10 @@
 // `waybill subscribe`: prints what a ZeroMQ publisher sends, without gaps.
 
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
+#include <system_error>
 
 #include "config/arguments.hpp"
 #include "config/warnings.hpp"
@@ -9,6 +12,7 @@
 #include "session.hpp"
 #include "verb.hpp"
 #include "waybill/relay_runner.hpp"
+#include "waybill/transports/stdout.hpp"
 #include "waybill/transports/subscriber.hpp"
 
 namespace waybill::cli {
@@ -18,8 +22,8 @@ constexpr const char* kSubscribeExamples =
     R"(Prints each event as one line of CloudEvents 1.0 JSON. After an outage it reconnects, and fetches missed events
 from a second socket of the publisher, the replay socket. Events that can't be fetched are reported on standard error.
 
---state FILE records the position after each batch of lines, so that a restart continues there; after a kill the last
-lines may be printed again. Without a recorded position, --from says where to begin.
+--state FILE records the position once a batch of lines has been read, so that a restart continues there; after a kill the
+last lines may be printed again. Without a recorded position, --from says where to begin.
 
 Options of the URL: curve_key_file=FILE (own secret key), server_key=KEY or FILE (the publisher's public key),
 insecure=yes (allow unencrypted TCP to another machine), hwm=N (the most messages queued), replay=HOST:PORT or /PATH (if
@@ -36,9 +40,17 @@ struct SubscribeOptions {
   std::vector<std::string> topics;
   std::string state_file;
   std::string from{"now"};
+  std::string rewind;
   std::string name;
   std::size_t max_events{0};
 };
+
+Timestamp rewind_time(const std::string& text) {
+  if (text == "start") return {};
+  if (const std::optional<Duration> age = parse_duration(text)) return SystemClock{}.now() - *age;
+  if (const std::optional<Timestamp> time = parse_time(text)) return *time;
+  throw ConfigError("--rewind takes start, an age such as 2h, or a time such as 2026-12-31T09:00:00Z");
+}
 
 class SubscribeJob {
  public:
@@ -50,12 +62,12 @@ class SubscribeJob {
     wanted.from_start = options.from == "start";
     wanted.name = options.name;
     wanted.log = session.log();
-    // The third callback runs before the subscriber saves its position or acknowledges events. It flushes the output,
-    // so that no event counts as received before it is written.
+    // The third callback runs before the subscriber saves its position or acknowledges events.
     subscriber_ =
         make_subscriber(options.url, std::move(wanted),
                         {[this](const ReceivedEvent& event) { print_event(event); },
-                         [this](const Gap& gap) { report_gap(gap); }, [](const Bookmark&) { finish_output(); }});
+                         [this](const Gap& gap) { report_gap(gap); }, [this](const Bookmark&) { confirm_output(); }});
+    if (!options.rewind.empty()) subscriber_->rewind(rewind_time(options.rewind));
   }
 
   int run() {
@@ -73,6 +85,14 @@ class SubscribeJob {
   void print_event(const ReceivedEvent& event) {
     print_json_line(to_cloudevent(event));
     if (options_.max_events != 0 && ++printed_events_ >= options_.max_events) subscriber_->stop();
+  }
+
+  /// Lines in a pipe are lost if its reader ends, so none counts as received before it has left the pipe.
+  void confirm_output() const {
+    finish_output();
+    if (options_.state_file.empty() && options_.name.empty()) return;
+    if (const int error = wait_until_output_is_taken(STDOUT_FILENO); error != 0)
+      throw std::system_error(error, std::generic_category(), "the last lines were not read, and will come again");
   }
 
   void report_gap(const Gap& gap) const {
@@ -100,6 +120,9 @@ Action define_subscribe(CLI::App& app, Session& session) {
       ->type_name("FILE");
   add_choice(app, "--from", options->from, "WHERE", "now|start",
              "where to begin if --state has no position yet: now, or start (the publisher's oldest event)");
+  app.add_option("--rewind", options->rewind,
+                 "begin at this time of publication, whatever --state says: start, an age such as 2h, or a time")
+      ->type_name("WHEN");
   app.add_option("--name", options->name,
                  "with a zmq+ack URL: the name under which this subscriber acknowledges events")
       ->type_name("NAME");

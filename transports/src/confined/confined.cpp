@@ -30,7 +30,7 @@ constexpr const char* kInheritedEnvVariables = "PATH,LANG,LC_*,TZ";
 
 void require_safe_url_options(const Url& url) {
   for (const auto& [name, value] : url.query)
-    if (kSafeUrlOptions.find(" " + name + " ") == std::string_view::npos)
+    if (kSafeUrlOptions.find(" " + name + " ") == std::string_view::npos && (name != "replay" || value != "no"))
       throw ConfigError("option " + name + " is for routes of the relay's own configuration only; leave it out");
 }
 

@@ -52,8 +52,10 @@ class PayloadRewriter {
       if (lines.ends_with('\n')) lines.pop_back();  // An editor's last line feed would end up in a form's value.
       template_.emplace("template_file '" + *file + "'", lines, type);
     }
-    if (const std::string* replay = url.option("replay"); replay != nullptr && !replay->empty() && changes_payload())
-      throw ConfigError("a replay sends payloads as they are stored: leave out replay, or fields and template");
+    const std::string* replay = url.option("replay");
+    if (url.scheme.starts_with("zmq+pub") && (replay == nullptr || *replay != "no") && changes_payload())
+      throw ConfigError(
+          "a replay sends payloads as they are stored: use zmq+ack, add replay=no, or leave out fields and template");
     std::erase_if(url.query, [](const auto& option) {
       return std::any_of(kShapingOptions.begin(), kShapingOptions.end(),
                          [&](const OptionSpec& spec) { return spec.name == option.first; });

@@ -15,6 +15,7 @@ namespace {
 constexpr std::int64_t kLargestFrame = 65'536;  ///< ZeroMQ cuts off whoever sends more
 constexpr std::size_t kLargestMessage = 4096;
 constexpr std::size_t kMostPeers = 1000;
+constexpr std::size_t kMostFormerIdentities = 16;
 constexpr int kReadAtOnce = 1000;
 constexpr std::size_t kMostWaitingAckBytes = 2U << 20U;
 constexpr int kMostReturns = 5;  ///< of a subscriber that comes back again and again, and never gets past an event
@@ -172,10 +173,19 @@ void AckServer::on_hello(const std::string& identity, int connection, const std:
     return;
   }
   Peer& peer = peers_[name];
+  // A new connection takes the name at once, since the old one may be dead without a sign. If the old one goes on
+  // saying hello, it is a second subscriber of that name. It waits until the name is free, or each would get a part.
+  if (is_there(peer) && std::find(peer.former.begin(), peer.former.end(), identity) != peer.former.end()) {
+    refuse(identity, "a subscriber waits: a newer one has the same name",
+           "a newer subscriber has the same name; this one gets events again when that one ends");
+    return;
+  }
   peer.heard = SteadyClock::now();
   peer.connection = connection;
   if (peer.identity == identity) return;
-  peer.former = std::exchange(peer.identity, identity);
+  std::erase(peer.former, identity);
+  peer.former.push_front(std::exchange(peer.identity, identity));
+  if (peer.former.size() > kMostFormerIdentities) peer.former.pop_back();
   peer.unsent = unsent_.of(identity);
   answer(identity, kind::kWelcome, "{}");
   if (items_.empty()) return;
@@ -188,7 +198,8 @@ void AckServer::on_hello(const std::string& identity, int connection, const std:
 
 void AckServer::on_ack(const std::string& identity, const AckMessage& ack) {
   const auto peer = std::find_if(peers_.begin(), peers_.end(), [&](const auto& one) {
-    return one.second.identity == identity || one.second.former == identity;
+    return one.second.identity == identity ||
+           std::count(one.second.former.begin(), one.second.former.end(), identity) > 0;
   });
   if (peer == peers_.end() || ack.epoch != epoch_) return;
   Peer& sender = peer->second;

@@ -61,7 +61,8 @@ class AckServer {
 
   struct Peer {
     std::string identity;
-    std::string former;  ///< the identity before: an acknowledgement of its may still be on its way
+    /// The last identities before it, the newest first. Their acknowledgements may still be on their way.
+    std::deque<std::string> former;
     int connection{-1};  ///< its descriptor
     SteadyClock::time_point heard{};
     SteadyClock::time_point moved_at{};   ///< since then it has owed its first open item

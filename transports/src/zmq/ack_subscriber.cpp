@@ -23,18 +23,9 @@ AckSubscriber::AckSubscriber(SubscriberUrl url, SubscriberOptions options, Subsc
 }
 
 void AckSubscriber::connect() {
-  socket_.emplace(context_, zmq::socket_type::dealer);
-  // A batch comes, and again when it is not acknowledged, until this subscriber counts as away: no need for a limit.
-  set_receiver_options(*socket_, url_, {.outgoing = kMostWaiting});
+  link_.emplace(zmq::socket_type::dealer, url_, url_.endpoint, kMostWaiting);
   greeted_ = false;
-  socket_->connect(url_.endpoint);
-  next_hello_ = SteadyClock::now();
-}
-
-void AckSubscriber::send_text(const std::string& text) {
-  Frames frames;
-  frames.push_back(frame_of(text));
-  (void)send(*socket_, frames);  // too many wait: the relay is away, and sends again what is not acknowledged
+  next_hello_ = SteadyClock::now() + handover_.pause();  // The relay sends nothing before the first hello.
 }
 
 void AckSubscriber::say_hello() {
@@ -43,7 +34,7 @@ void AckSubscriber::say_hello() {
   AckMessage hello;
   hello.is_hello = true;
   hello.name = options_.name;
-  send_text(to_text(hello));
+  (void)link_->send(to_text(hello));
   next_hello_ = now + kHello;
   if (!greeted_ && now - born_ > kSilence) tell_once(nothing_heard(url_));
 }
@@ -51,13 +42,15 @@ void AckSubscriber::say_hello() {
 std::size_t AckSubscriber::poll(Duration longest) {
   const std::uint64_t before = stats_.received;
   say_hello();
-  std::vector<zmq::pollitem_t> items{{socket_->handle(), 0, ZMQ_POLLIN, 0}};
+  std::vector<zmq::pollitem_t> items;
+  link_->add_items(items);
   const auto until_hello = [&] { return std::chrono::ceil<Duration>(next_hello_ - SteadyClock::now()); };
   wait_for(items, std::min(longest, until_hello()));
+  say_hello();
   readiness_.arm({}, Duration{0});  // It stays so if a callback throws.
   Frames frames;
   try {
-    for (int count = 0; count < kReadAtOnce && !stopped() && receive(*socket_, frames); ++count) {
+    for (int count = 0; count < kReadAtOnce && !stopped() && link_->receive(frames); ++count) {
       on_message(frames);
       if (SteadyClock::now() - acknowledged_ > kLongestWait) acknowledge();
       say_hello();  // whoever is busy is not away
@@ -67,7 +60,7 @@ std::size_t AckSubscriber::poll(Duration longest) {
     give_back();
     throw;
   }
-  readiness_.arm({&*socket_}, until_hello());
+  readiness_.arm({&*link_}, until_hello());
   return static_cast<std::size_t>(stats_.received - before);
 }
 
@@ -110,13 +103,11 @@ void AckSubscriber::on_event(Frames& frames) {
   }
   ReceivedEvent event;
   read_event(frames, 1, *place, event);
-  if (seen_.contains(event)) {
-    ++stats_.duplicates;
-  } else {
-    callbacks_.event(event);
-    seen_.add(event);
+  if (handover_.offer(callbacks_, event, place->key)) {
     ++stats_.received;
     bookmark_ = event.bookmark;
+  } else {
+    ++stats_.duplicates;
   }
   if (upto_ != 0 && (place->epoch != epoch_ || place->sequence - 1 != upto_)) acknowledge();
   if (upto_ == 0) from_ = place->sequence;
@@ -132,7 +123,7 @@ void AckSubscriber::acknowledge() {
   ack.epoch = epoch_;
   ack.from = from_;
   ack.upto = std::exchange(upto_, 0);
-  send_text(to_text(ack));
+  (void)link_->send(to_text(ack));  // too many wait: the relay is away, and sends the events again
 }
 
 }  // namespace waybill::transports

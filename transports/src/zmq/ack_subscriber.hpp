@@ -6,7 +6,8 @@
 
 #include "waybill/transports/subscriber.hpp"
 #include "zmq/readiness.hpp"
-#include "zmq/seen.hpp"
+#include "zmq/received.hpp"
+#include "zmq/relay_link.hpp"
 #include "zmq/subscriber_url.hpp"
 #include "zmq/wire.hpp"
 
@@ -35,16 +36,15 @@ class AckSubscriber final : public Subscriber {
   void give_back();
   void tell_once(const std::string& line);
   void log(const std::string& line) const;
-  void send_text(const std::string& text);
 
   SubscriberUrl url_;
   SubscriberOptions options_;
   SubscriberCallbacks callbacks_;
   SubscriberStats stats_;
-  zmq::context_t context_;
-  std::optional<zmq::socket_t> socket_;
+  std::optional<RelayLink> link_;
   Readiness readiness_;
-  SeenEvents seen_;
+  /// A longer pause would make the relay call the subscriber away, and the event would never spend an attempt.
+  Handover handover_{std::chrono::milliseconds{200}};
   std::optional<Bookmark> bookmark_;
   std::string epoch_;  ///< of what was taken and not acknowledged yet
   std::int64_t from_{0};

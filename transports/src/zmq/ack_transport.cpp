@@ -87,11 +87,13 @@ class ZmqAckTransport final : public ITransport, private ISender {
   }
 
   [[nodiscard]] AckItem prepare(const Event& event, std::int64_t sequence) const {
-    return {event.topic.value_or(""),
-            to_cloudevent_attributes(event, {{"epoch", std::string_view(server_.epoch())},
-                                             {"sequence", sequence},
-                                             {"position", std::string_view(to_string(position_of(event)))}}),
-            body_of(event.event_payload)};
+    AckItem item{event.topic.value_or(""),
+                 to_cloudevent_attributes(event, {{"epoch", std::string_view(server_.epoch())},
+                                                  {"sequence", sequence},
+                                                  {"position", std::string_view(to_string(position_of(event)))}}),
+                 body_of(event.event_payload)};
+    transports::add_queueing(event, item.attributes);
+    return item;
   }
 
   /// Subscribers take events in their order, so only the first that is missing costs an attempt: those behind it may

@@ -1,5 +1,7 @@
 #include "zmq/epoch_log.hpp"
 
+#include <sys/utsname.h>
+
 #include <algorithm>
 #include <exception>
 #include <iterator>
@@ -14,15 +16,17 @@ namespace {
 
 constexpr std::size_t kMostEpochs = 100;
 
-/// A note's name has up to 64 bytes, an endpoint more.
-std::string note_name(const std::string& publisher) {
+/// Replicas on several machines may bind the same address, and each has epochs of its own. A note's name has up to 64
+/// bytes, an endpoint more.
+std::string note_name(std::string publisher, const StoreTraits& store) {
+  if (utsname machine{}; store.file.empty() && ::uname(&machine) == 0) publisher.append(" ").append(machine.nodename);
   return notes::named(notes::kZmqEpochs, detail::hex_digits(detail::fnv1a(publisher)));
 }
 
 }  // namespace
 
 EpochLog::EpochLog(OpenStore open_store, const std::string& publisher, LogSink log)
-    : open_store_(std::move(open_store)), note_(note_name(publisher)), log_(std::move(log)) {}
+    : open_store_(std::move(open_store)), publisher_(publisher), log_(std::move(log)) {}
 
 void EpochLog::begin(const std::string& epoch, const std::optional<Position>& first) {
   {
@@ -33,13 +37,14 @@ void EpochLog::begin(const std::string& epoch, const std::optional<Position>& fi
   }
   try {
     const std::unique_ptr<IEventRepository> store = open_store_();
+    const std::string note = note_name(publisher_, store->store_traits());
     if (!loaded_) {
-      std::vector<Epoch> earlier = parse(notes::kZmqEpochs.with_name(note_).read(*store));
+      std::vector<Epoch> earlier = parse(notes::kZmqEpochs.with_name(note).read(*store));
       const std::lock_guard lock(mutex_);
       epochs_.insert(epochs_.begin(), std::make_move_iterator(earlier.begin()), std::make_move_iterator(earlier.end()));
       loaded_ = true;
     }
-    notes::kZmqEpochs.with_name(note_).write(*store, text());
+    notes::kZmqEpochs.with_name(note).write(*store, text());
   } catch (const std::exception& error) {  // publishing goes on
     if (log_) log_(LogLevel::warning, std::string("can't keep when this epoch began: ") + error.what());
   }

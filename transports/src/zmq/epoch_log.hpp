@@ -38,7 +38,7 @@ class EpochLog {
   [[nodiscard]] std::string text() const;
 
   OpenStore open_store_;
-  std::string note_;
+  std::string publisher_;
   LogSink log_;
   bool loaded_{false};
   mutable std::mutex mutex_;   ///< guards what follows

@@ -41,6 +41,7 @@ constexpr int kUntrustedPeerReadBytes = 4096;
 constexpr int kMaxLinksAwaitingAccept = 8;
 constexpr std::chrono::milliseconds kAcceptRetryDelay{100};
 constexpr std::chrono::seconds kShutdownFlushTimeout{1};
+constexpr std::chrono::milliseconds kPathCheckInterval{5000};
 
 bool is_errno_retryable() { return errno == EAGAIN || errno == EINTR; }
 
@@ -53,7 +54,7 @@ Gate::Gate(zmq::socket_t& socket, Entrance entrance)
       max_queued_memory_(static_cast<std::int64_t>(listener_.max_queued_bytes)) {
   const pid_t self = ::getpid();
   if (zmq_setsockopt(socket.handle(), ZMQ_IPC_FILTER_PID, &self, sizeof self) != 0) throw zmq::error_t();
-  socket.bind(forward_endpoint_);
+  uninterrupted([&] { socket.bind(forward_endpoint_); });
   start();
 }
 
@@ -63,7 +64,7 @@ Gate::Gate(zmq::socket_t& socket, std::string endpoint, std::size_t most_waiting
       max_queued_memory_(static_cast<std::int64_t>(most_waiting_frames) * kMemoryBytesPerFrame) {
   const std::string own = random_abstract_endpoint();
   listener_.listening = listen_at(own);
-  socket.connect(own);
+  uninterrupted([&] { socket.connect(own); });
   start();
 }
 
@@ -131,7 +132,9 @@ void Gate::run() {
     const bool admits = !rests && !is_input_paused_ && links_awaiting_zmq_accept_ < kMaxLinksAwaitingAccept;
     update_epoll_events(listener_.listening.get(), &listener_, listener_epoll_events_,
                         admits ? std::uint32_t{EPOLLIN} : 0);
-    const int longest = rests ? static_cast<int>(kAcceptRetryDelay.count()) : -1;
+    if (listener_.listen_again && !stop_ && now >= next_path_check_) keep_listening(now);
+    const int idle = listener_.listen_again ? static_cast<int>(kPathCheckInterval.count()) : -1;
+    const int longest = rests ? static_cast<int>(kAcceptRetryDelay.count()) : idle;
     const int ready = ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), longest);
     for (const epoll_event& event : std::span{events}.first(static_cast<std::size_t>(std::max(ready, 0)))) {
       void* const tag = event.data.ptr;
@@ -144,6 +147,17 @@ void Gate::run() {
     }
     resume_and_close_links();
   }
+}
+
+// A cleaner of temporary files may remove the socket's file. Nobody could connect any more, and nothing would tell.
+void Gate::keep_listening(SteadyClock::time_point now) {
+  next_path_check_ = now + kPathCheckInterval;
+  OwnedDescriptor again = listener_.listen_again();
+  if (!again) return;
+  const std::uint32_t events = listener_epoll_events_;
+  update_epoll_events(listener_.listening.get(), &listener_, listener_epoll_events_, 0);
+  listener_.listening = std::move(again);
+  update_epoll_events(listener_.listening.get(), &listener_, listener_epoll_events_, events);
 }
 
 void Gate::accept_connection() {
@@ -180,7 +194,7 @@ void Gate::accept_connection() {
 /// connections are closed, and the connection to the peer is kept for libzmq's next try.
 OwnedDescriptor Gate::connect_to_peer() {
   constexpr std::chrono::milliseconds kShortestPause{50};
-  constexpr std::chrono::milliseconds kLongestPause{1000};
+  constexpr std::chrono::milliseconds kLongestPause{250};  // A new publisher waits twice as long for its subscribers.
   constexpr std::chrono::milliseconds kSlowDial{250};
   const auto called_at = SteadyClock::now();
   std::array<pollfd, 1> interruption{{{proxy_thread_wakeup_.item().fd, POLLIN, 0}}};

@@ -32,6 +32,8 @@ struct Entrance {
   std::size_t max_queued_bytes{0};  ///< of all peers together; each frame counts 128 more than its size
   bool encrypted{false};
   std::function<void(const char*)> on_refusal;  ///< It gets a constant text, in the gate's thread.
+  /// For a socket with a file. Returns a new listening socket if the file was gone, and otherwise none.
+  std::function<OwnedDescriptor()> listen_again{};
 };
 
 /// It has a thread of its own. Its methods are for the thread that uses the socket. It must outlive the socket's
@@ -86,6 +88,7 @@ class Gate {
 
   void start();
   void run();
+  void keep_listening(SteadyClock::time_point now);
   void accept_connection();
   [[nodiscard]] OwnedDescriptor connect_to_peer();
   void on_event(LinkEnd& end, std::uint32_t events);
@@ -118,7 +121,8 @@ class Gate {
   OwnedDescriptor epoll_;
   std::uint32_t listener_epoll_events_{0};
   SteadyClock::time_point accept_paused_until_{};  ///< No connection is accepted before.
-  OwnedDescriptor spare_peer_connection_;          ///< A connection to the peer that waits for libzmq's next call.
+  SteadyClock::time_point next_path_check_{};
+  OwnedDescriptor spare_peer_connection_;  ///< A connection to the peer that waits for libzmq's next call.
   int links_awaiting_zmq_accept_{0};
   std::deque<ProxiedLink*> paused_links_;
   std::vector<ProxiedLink*> closed_links_;

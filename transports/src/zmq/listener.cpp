@@ -69,6 +69,16 @@ std::string with_numeric_host(const std::string& endpoint) {
                                                  : bound.substr(0, bound.rfind(':')) + endpoint.substr(colon);
 }
 
+OwnedDescriptor listen_if_removed(Premises& premises, const std::string& endpoint) try {
+  if (::access(endpoint.c_str() + kIpc.size(), F_OK) == 0 || errno != ENOENT) return OwnedDescriptor{};
+  OwnedDescriptor listening = listen_at(endpoint, premises.socket_mode);
+  premises.refusals.count("a socket's file was removed, and is made again");
+  return listening;
+} catch (const std::system_error&) {
+  premises.refusals.count("a socket's file was removed and can't be made again, so no subscriber can connect");
+  return OwnedDescriptor{};
+}
+
 }  // namespace
 
 PathLocks::~PathLocks() {
@@ -126,6 +136,8 @@ Listener::Listener(Premises& premises, zmq::socket_type type, const std::string&
   try {
     Entrance entrance{listen_at(numeric, premises.socket_mode), most_waiting_bytes, premises.curve.is_on(),
                       [&refusals = premises.refusals](const char* what) { refusals.count(what); }};
+    if (endpoint.starts_with(kIpc))
+      entrance.listen_again = [&premises, endpoint] { return listen_if_removed(premises, endpoint); };
     endpoint_ = with_bound_port(numeric, entrance.listening.get());
     gate_ = &premises.gates.emplace_back(socket_, std::move(entrance));
   } catch (const std::system_error& error) {

@@ -30,45 +30,64 @@ PubSubscriber::PubSubscriber(SubscriberUrl url, SubscriberOptions options, Subsc
     : url_(std::move(url)),
       options_(std::move(options)),
       callbacks_(std::move(callbacks)),
-      live_(context_, zmq::socket_type::sub),
-      replay_(context_, zmq::socket_type::dealer),
+      // With a limit on what goes out it drops what does not fit of its own subscriptions.
+      live_(zmq::socket_type::sub, url_, url_.endpoint, 0),
       stream_(options_.topics),
       bookmark_(options_.bookmark),
       answer_patience_(kFirstAnswer) {
   if (!bookmark_ && options_.from_start) bookmark_ = Bookmark{};
-  // With a limit on what goes out it drops what does not fit of its own subscriptions.
-  set_receiver_options(live_, url_, {.outgoing = 0});
-  set_receiver_options(replay_, url_, {.outgoing = kMostWaiting});  // no more comes than it asked for
-  replay_.set(zmq::sockopt::linger, 0);
-  for (const std::string& topic : options_.topics) live_.set(zmq::sockopt::subscribe, topic);
-  if (options_.topics.empty()) live_.set(zmq::sockopt::subscribe, "");
-  // Behind the topics: the heartbeat that it brings says that they are in force.
-  live_.set(zmq::sockopt::subscribe, kHeartbeatTopic);
-  gate_.emplace(live_, url_.endpoint, kFramesOfEvent * static_cast<std::size_t>(url_.high_water));
+  const auto subscribe = [this](std::string_view topic) {
+    uninterrupted([&] { live_.socket().set(zmq::sockopt::subscribe, topic); });
+  };
+  for (const std::string& topic : options_.topics) subscribe(topic);
+  if (options_.topics.empty()) subscribe("");
+  subscribe(kHeartbeatTopic);  // Behind the topics: the heartbeat that it brings says that they are in force.
   heard_ = SteadyClock::now();
 }
 
 std::size_t PubSubscriber::poll(Duration longest) {
   const std::uint64_t before = stats_.received;
-  std::vector<zmq::pollitem_t> items{
-      {live_.handle(), 0, ZMQ_POLLIN, 0}, {replay_.handle(), 0, ZMQ_POLLIN, 0}, gate_->item()};
+  std::vector<zmq::pollitem_t> items;
+  live_.add_items(items);
+  if (replay_) replay_->add_items(items);
   wait_for(items, std::min(longest, time_to_work()));
   readiness_.arm({}, Duration{0});  // It stays so if a callback throws.
+  apply_rewind();
   read_live();
   read_replay();
+  go_on_without_replay();
   ask_when_due();
   if (std::exchange(moved_, false) && callbacks_.progress) callbacks_.progress(*bookmark_);
-  readiness_.arm({&live_, &replay_}, time_to_work(), gate_->item().fd);
+  readiness_.arm({&live_, replay_ ? &*replay_ : nullptr}, time_to_work());
   return static_cast<std::size_t>(stats_.received - before);
 }
 
 Duration PubSubscriber::time_to_work() const {
+  if (rewind_to_ && replay_known_) return Duration{0};
   SteadyClock::time_point next = heard_ + kSilence;
   if (!request_.empty())
     next = std::min<SteadyClock::time_point>(next, answered_ + answer_patience_);
-  else if (catching_up_ && !replay_endpoint_.empty())
-    next = std::min(next, ask_at_);
+  else if (catching_up_ && replay_known_)
+    next = std::min(next, std::max(ask_at_, resume_at_));
   return std::max<Duration>(std::chrono::ceil<Duration>(next - SteadyClock::now()), kFirstPatience);
+}
+
+void PubSubscriber::rewind(Timestamp time) {
+  if (time > SystemClock{}.now()) throw ConfigError("a subscriber can't rewind to the future: it would skip events");
+  rewind_to_ = time;
+  readiness_.arm({}, Duration{0});
+}
+
+// It waits for the next poll, because a callback may ask for it. It also waits for the publisher: a position must name
+// the current epoch, or the replay would take it for one from before all clock changes, and begin too early.
+void PubSubscriber::apply_rewind() {
+  if (!rewind_to_ || !replay_known_) return;
+  const Timestamp time = *std::exchange(rewind_to_, std::nullopt);
+  bookmark_ = time <= Timestamp{} ? Bookmark{} : Bookmark{stream_.epoch(), just_before({time, 0})};
+  moved_ = is_missing_events_ = true;
+  handover_.forget_events();
+  request_.clear();
+  catch_up(std::nullopt);
 }
 
 void PubSubscriber::warn(const std::string& line) const {
@@ -78,9 +97,10 @@ void PubSubscriber::warn(const std::string& line) const {
 void PubSubscriber::read_live() {
   Frames frames;
   ReceivedEvent event;
-  for (int count = 0; count < kReadAtOnce && !stopped() && gate_->receive(live_, frames); ++count) {
+  for (int count = 0; count < kReadAtOnce && !stopped() && live_.receive(frames); ++count) {
     heard_ = SteadyClock::now();
     on_message(frames, event);
+    go_on_without_replay();
   }
   if (SteadyClock::now() - heard_ < kSilence) return;
   heard_ = SteadyClock::now();
@@ -103,32 +123,31 @@ void PubSubscriber::on_message(Frames& frames, ReceivedEvent& event) {
   }
   read_event(frames, 0, *place, event);
   const LiveStream::Verdict verdict = stream_.message(event.topic, *place);
+  if (verdict == LiveStream::Verdict::new_epoch) begin_epoch(place->sequence - 1, std::nullopt);
   if (!bookmark_) move_bookmark(place->epoch, just_before(place->position));  // from now on
-  if (verdict == LiveStream::Verdict::new_epoch) forget_old_epoch();
-  if (verdict == LiveStream::Verdict::missing) ++stats_.losses;
+  if (verdict == LiveStream::Verdict::missing) note_loss();
   if (verdict != LiveStream::Verdict::whole) catch_up(place->position);
   if (catching_up_)
-    hold(event);
+    hold(event, place->key);
   else
-    hand_out(event);
+    hand_out(event, place->key);
 }
 
 void PubSubscriber::on_heartbeat(const Heartbeat& beat) {
   learn_replay(beat.replay);
   const LiveStream::Verdict verdict = stream_.heartbeat(beat);
-  if (verdict == LiveStream::Verdict::new_epoch) forget_old_epoch();
-  if (verdict == LiveStream::Verdict::missing) ++stats_.losses;
+  if (verdict == LiveStream::Verdict::new_epoch) begin_epoch(beat.sequence, beat.position);
+  if (verdict == LiveStream::Verdict::missing) note_loss();
+  has_epoch_ended_ = beat.last;
   if (const auto& here = beat.position ? beat.position : beat.start; here && !bookmark_)
     move_bookmark(beat.epoch, *here);  // from now on
-  // Without a replay there is nothing to find out.
-  const bool look = verdict != LiveStream::Verdict::unsure || !replay_endpoint_.empty();
-  // Events that came before the first heartbeat are held for a replay socket, and this one may say that there is none.
-  const bool waits_in_vain = catching_up_ && replay_endpoint_.empty();
-  if ((verdict != LiveStream::Verdict::whole && look) || waits_in_vain) {
-    catch_up(beat.position);
-    return;
-  }
+  if (verdict != LiveStream::Verdict::whole) catch_up(beat.position);
   if (!catching_up_ && beat.position) move_bookmark(beat.epoch, *beat.position);
+}
+
+void PubSubscriber::note_loss() {
+  ++stats_.losses;
+  is_missing_events_ = true;
 }
 
 void PubSubscriber::learn_replay(const std::string& announced) {
@@ -141,10 +160,13 @@ void PubSubscriber::learn_replay(const std::string& announced) {
   // One that is to go on from somewhere waits for the socket. Any other is better served by the live events alone.
   if (is_out_of_reach(endpoint) && !options_.bookmark && !options_.from_start) endpoint.clear();
   if (endpoint == replay_endpoint_) return;
-  if (!replay_endpoint_.empty()) replay_.disconnect(replay_endpoint_);
-  replay_endpoint_ = endpoint;
+  replay_.reset();
   request_.clear();
-  if (!endpoint.empty()) replay_.connect(endpoint);
+  replay_endpoint_.clear();
+  if (endpoint.empty()) return;
+  replay_.emplace(zmq::socket_type::dealer, url_, endpoint, kMostWaiting);
+  replay_->socket().set(zmq::sockopt::linger, 0);
+  replay_endpoint_ = endpoint;
 }
 
 // A publisher that restarts takes its path away for a moment, so only one that has never been there counts.
@@ -158,12 +180,22 @@ bool PubSubscriber::is_out_of_reach(const std::string& endpoint) {
   return !has_reached_replay_;
 }
 
-/// What was held back or asked for before is in the store, and its positions say nothing about the new epoch's.
-void PubSubscriber::forget_old_epoch() {
-  held_.clear();
-  held_bytes_ = 0;
+// What was held back or asked for before is in the store, and its positions say nothing about the new epoch's.
+void PubSubscriber::begin_epoch(std::int64_t base, const std::optional<Position>& position) {
+  const bool goes_on_from_bookmark = position && bookmark_ == Bookmark{stream_.epoch(), *position};
+  const bool is_seamless = has_heard_epoch_ ? has_epoch_ended_ && base == 0 : !bookmark_ || goes_on_from_bookmark;
+  is_missing_events_ = is_missing_events_ || !is_seamless;
+  has_heard_epoch_ = true;
+  has_epoch_ended_ = false;
+  drop_held();
   need_.reset();
   request_.clear();
+}
+
+void PubSubscriber::drop_held() {
+  is_missing_events_ = is_missing_events_ || !held_.empty();
+  held_.clear();
+  held_bytes_ = 0;
 }
 
 void PubSubscriber::catch_up(const std::optional<Position>& need) {
@@ -171,47 +203,48 @@ void PubSubscriber::catch_up(const std::optional<Position>& need) {
   if (need) need_ = need;  // what comes later lies above, or in a new epoch
   patience_ = kFirstPatience;
   ask_at_ = SteadyClock::now();
-  if (!replay_known_ || !replay_endpoint_.empty()) return;
-  report_gap({bookmark_ ? std::optional(bookmark_->position) : std::nullopt, std::nullopt});
+}
+
+void PubSubscriber::go_on_without_replay() {
+  if (!catching_up_ || !replay_known_ || replay_ || SteadyClock::now() < resume_at_) return;
+  if (std::exchange(is_missing_events_, false))
+    report_gap({bookmark_ ? std::optional(bookmark_->position) : std::nullopt, std::nullopt});
   go_live();
 }
 
-void PubSubscriber::hold(ReceivedEvent event) {
-  Held held{std::move(event), 0};
-  held.bytes = held.event.attributes.size() + held.event.payload.size();
-  if (held_.size() >= kMostHeld || held_bytes_ + held.bytes > std::min(kMostHeldBytes, budget_)) {
-    held_.clear();
-    held_bytes_ = 0;
-    need_ = held.event.bookmark.position;
+void PubSubscriber::hold(const ReceivedEvent& event, std::uint64_t key) {
+  const std::size_t bytes = event.attributes.size() + event.payload.size();
+  if (held_.size() >= kMostHeld || held_bytes_ + bytes > std::min(kMostHeldBytes, budget_)) {
+    drop_held();
+    need_ = event.bookmark.position;
   }
-  held_bytes_ += held.bytes;
-  held_.push_back(std::move(held));
+  held_bytes_ += bytes;
+  held_.push_back({event, key});
 }
 
 void PubSubscriber::go_live() {
-  for (; !held_.empty() && !stopped(); held_.pop_front()) hand_out(held_.front().event);
-  if (!held_.empty()) return;
+  for (; !held_.empty() && !stopped() && !rewind_to_; held_.pop_front())
+    hand_out(held_.front().event, held_.front().key);
+  if (!held_.empty() || rewind_to_) return;
   held_bytes_ = 0;
   need_.reset();
-  catching_up_ = false;
+  catching_up_ = is_missing_events_ = false;
 }
 
-void PubSubscriber::hand_out(const ReceivedEvent& event) {
+void PubSubscriber::hand_out(const ReceivedEvent& event, std::uint64_t key) {
   const bool below = has_passed(event.bookmark.epoch, event.bookmark.position);
-  if (below || seen_.contains(event)) {
-    ++stats_.duplicates;
-  } else {
-    try {
-      callbacks_.event(event);
-    } catch (...) {
-      request_.clear();  // the event and what follows it are asked for again
-      catch_up(catching_up_ ? need_ : event.bookmark.position);
-      throw;
-    }
-    seen_.add(event);
-    ++stats_.received;
-    if (event.replayed) ++stats_.replayed;
+  bool is_new = false;
+  try {
+    is_new = !below && handover_.offer(callbacks_, event, key);
+  } catch (...) {
+    request_.clear();  // the event and what follows it are asked for again
+    resume_at_ = SteadyClock::now() + handover_.pause();
+    if (!catching_up_) hold(event, key);
+    catch_up(catching_up_ ? need_ : event.bookmark.position);
+    throw;
   }
+  ++(is_new ? stats_.received : stats_.duplicates);
+  if (is_new && event.replayed) ++stats_.replayed;
   if (!below) move_bookmark(event.bookmark.epoch, event.bookmark.position);
 }
 
@@ -240,16 +273,14 @@ void PubSubscriber::ask_when_due() {
     request_.clear();
     answer_patience_ = std::min<Duration>(answer_patience_ * 2, kLongestAnswer);
   }
-  if (!catching_up_ || !request_.empty() || replay_endpoint_.empty() || now < ask_at_) return;
+  if (!catching_up_ || !request_.empty() || !replay_ || rewind_to_ || now < std::max(ask_at_, resume_at_)) return;
   ReplayRequest request;
   request.request = std::to_string(++requests_);
   request.topics = options_.topics;
   request.credit = window_;
   request.epoch = bookmark_ ? bookmark_->epoch : stream_.epoch();
   if (bookmark_) request.after = bookmark_->position;
-  Frames frames;
-  frames.push_back(frame_of(to_text(request)));
-  if (!send(replay_, frames)) {  // not connected yet
+  if (!replay_->send(to_text(request))) {  // not connected yet
     ask_at_ = now + patience_;
     patience_ = std::min<Duration>(patience_ * 2, kLongestPatience);
     return;
@@ -262,7 +293,7 @@ void PubSubscriber::ask_when_due() {
 
 void PubSubscriber::read_replay() {
   Frames frames;
-  for (int count = 0; count < kReadAtOnce && !stopped() && receive(replay_, frames); ++count) {
+  for (int count = 0; count < kReadAtOnce && !stopped() && replay_ && replay_->receive(frames); ++count) {
     if (frames.size() < 3) {
       ++stats_.malformed;
       continue;
@@ -301,12 +332,14 @@ void PubSubscriber::on_replayed(Frames& frames) {
   const auto place = parse_place(text_of(frames[3]));
   if (!place) {
     ++stats_.malformed;
+    request_.clear();  // The events behind it would move the bookmark past it.
+    ask_at_ = SteadyClock::now() + kLongestPatience;
     return;
   }
   ReceivedEvent event;
   read_event(frames, 2, *place, event);
   event.replayed = true;
-  hand_out(event);
+  hand_out(event, place->key);
   average_bytes_ += (static_cast<std::int64_t>(event.payload.size()) - average_bytes_) / 16;
   if (--credit_ <= window_ / 2) grant_credit();
 }
@@ -318,9 +351,7 @@ void PubSubscriber::grant_credit() {
   more.is_credit = true;
   more.request = request_;
   more.credit = window_ - credit_;
-  Frames frames;
-  frames.push_back(frame_of(to_text(more)));
-  if (send(replay_, frames)) credit_ = window_;
+  if (replay_->send(to_text(more))) credit_ = window_;
 }
 
 void PubSubscriber::on_end(const ReplayEnd& end) {

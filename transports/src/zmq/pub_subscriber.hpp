@@ -7,10 +7,10 @@
 
 #include "waybill/memory_budget.hpp"
 #include "waybill/transports/subscriber.hpp"
-#include "zmq/gate.hpp"
 #include "zmq/live_stream.hpp"
 #include "zmq/readiness.hpp"
-#include "zmq/seen.hpp"
+#include "zmq/received.hpp"
+#include "zmq/relay_link.hpp"
 #include "zmq/subscriber_url.hpp"
 #include "zmq/zmq_api.hpp"
 
@@ -23,6 +23,7 @@ class PubSubscriber final : public Subscriber {
   PubSubscriber(SubscriberUrl url, SubscriberOptions options, SubscriberCallbacks callbacks);
 
   std::size_t poll(Duration longest) override;
+  void rewind(Timestamp time) override;
   [[nodiscard]] int descriptor() override { return readiness_.descriptor(); }
   [[nodiscard]] SubscriberStats stats() const override { return stats_; }
   [[nodiscard]] bool is_live() const override { return !catching_up_; }
@@ -32,7 +33,7 @@ class PubSubscriber final : public Subscriber {
   using SteadyClock = std::chrono::steady_clock;
   struct Held {
     ReceivedEvent event;
-    std::size_t bytes{0};
+    std::uint64_t key{0};
   };
 
   /// Returns how long poll() may wait if no message comes.
@@ -48,10 +49,15 @@ class PubSubscriber final : public Subscriber {
   void on_replayed(Frames& frames);
   /// Everything up to `need` must be replayed before the live stream goes on.
   void catch_up(const std::optional<Position>& need);
-  void forget_old_epoch();
+  /// `base` is the sequence after which this subscriber hears the new epoch.
+  void begin_epoch(std::int64_t base, const std::optional<Position>& position);
+  void note_loss();
+  void drop_held();
+  void apply_rewind();
+  void go_on_without_replay();
   void go_live();
-  void hold(ReceivedEvent event);
-  void hand_out(const ReceivedEvent& event);
+  void hold(const ReceivedEvent& event, std::uint64_t key);
+  void hand_out(const ReceivedEvent& event, std::uint64_t key);
   [[nodiscard]] bool has_passed(const std::string& epoch, const Position& position) const;
   void move_bookmark(const std::string& epoch, const Position& position);
   void learn_replay(const std::string& announced);
@@ -65,11 +71,9 @@ class PubSubscriber final : public Subscriber {
   SubscriberOptions options_;
   SubscriberCallbacks callbacks_;
   SubscriberStats stats_;
-  std::optional<Gate> gate_;  ///< of the live socket
-  zmq::context_t context_;
-  zmq::socket_t live_;
-  zmq::socket_t replay_;
-  std::string replay_endpoint_;  ///< connected; empty: none
+  RelayLink live_;
+  std::optional<RelayLink> replay_;
+  std::string replay_endpoint_;  ///< of `replay_`; empty: none
   bool replay_known_{false};     ///< a heartbeat has said whether there is one
   bool told_{false};             ///< … and the user that none has come
   bool has_reached_replay_{false};
@@ -77,11 +81,16 @@ class PubSubscriber final : public Subscriber {
 
   LiveStream stream_;
   Readiness readiness_;
-  SeenEvents seen_;
+  Handover handover_{std::chrono::seconds{30}};
   std::optional<Bookmark> bookmark_;
   bool moved_{false};  ///< the bookmark, since it was told
   bool catching_up_{true};
+  bool is_missing_events_{false};  ///< It decides whether a gap is reported if there is no replay.
+  bool has_heard_epoch_{false};
+  bool has_epoch_ended_{false};  ///< Its last heartbeat has come.
   std::optional<Position> need_;
+  std::optional<Timestamp> rewind_to_;
+  SteadyClock::time_point resume_at_{};  ///< After a callback has failed, no event is handed out before.
   std::deque<Held> held_;
   std::size_t held_bytes_{0};
 

@@ -1,11 +1,13 @@
 #include <algorithm>
 #include <chrono>
+#include <mutex>
 #include <utility>
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/transports/zmq.hpp"
+#include "zmq/follower.hpp"
 #include "zmq/publisher.hpp"
 #include "zmq/replay_server.hpp"
 
@@ -18,15 +20,22 @@ class ZmqPubTransport final : public ITransport {
  public:
   explicit ZmqPubTransport(const ZmqPubOptions& options) : premises_("zmq+pub", options) {
     if (!options.replay.empty()) replay_ = std::make_unique<transports::ReplayServer>(premises_, options, publication_);
+    const std::optional<Position> start = replay_ ? transports::next_position(options) : std::nullopt;
     publisher_ = std::make_unique<transports::Publisher>(premises_, options, publication_.head(),
-                                                         replay_ ? replay_->endpoint() : "",
-                                                         replay_ ? transports::next_position(options) : std::nullopt);
+                                                         replay_ ? replay_->endpoint() : "", start);
+    if (const auto* relay = options.open_store.target<detail::TransportStore>();
+        replay_ && relay != nullptr && relay->other_sender)
+      follower_.emplace(options, *relay, start.value_or(Position{SystemClock{}.now(), 0}),
+                        [this](std::span<const Event> events, bool is_after_gap) { republish(events, is_after_gap); });
+    if (follower_) follower_->start();
     if (options.log)
       options.log(LogLevel::info, "publishing on " + publisher_->endpoint() +
                                       (replay_ ? ", replay on " + replay_->endpoint() : ", no replay"));
   }
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration) override {
+    const std::unique_lock<std::mutex> leading = follower_ ? follower_->lead() : std::unique_lock<std::mutex>{};
+    if (follower_ && !leading) return std::vector(events.size(), Outcome::not_attempted("another relay publishes"));
     publisher_->make_room();
     std::vector<Outcome> outcomes(events.size());
     StoppedAggregates stopped;
@@ -42,11 +51,26 @@ class ZmqPubTransport final : public ITransport {
       if (outcomes[index].kind == Outcome::Kind::delivered && !held.empty()) overtaken = true;
     }
     for (const std::size_t index : held) outcomes[index].claim_again = overtaken;
-    if (!batch.empty()) publisher_->publish(std::move(batch), publication_.head());
+    publish(std::move(batch));
     return outcomes;
   }
 
  private:
+  void republish(std::span<const Event> events, bool is_after_gap) {
+    if (is_after_gap) publication_.interrupt();
+    publisher_->make_room();
+    std::vector<Outgoing> batch;
+    for (const Event& event : events) (void)add(batch, event);
+    publish(std::move(batch));
+  }
+
+  void publish(std::vector<Outgoing> batch) {
+    if (batch.empty()) return;
+    const transports::Head head = publication_.head();
+    publisher_->publish(std::move(batch), head);
+    if (follower_) follower_->note_published(head.position.value());
+  }
+
   [[nodiscard]] Outcome add(std::vector<Outgoing>& batch, const Event& event) {
     try {
       batch.push_back(prepare(event));
@@ -64,11 +88,13 @@ class ZmqPubTransport final : public ITransport {
     Outgoing one;
     one.topic = event.topic.value_or("");
     one.sequence = numbers.sequence;
-    one.attributes = publisher_->frame(
+    std::string attributes =
         to_cloudevent_attributes(event, {{"epoch", std::string_view(numbers.epoch)},
                                          {"sequence", numbers.sequence},
                                          {"previous", numbers.previous},
-                                         {"position", std::string_view(to_string(numbers.position))}}));
+                                         {"position", std::string_view(to_string(numbers.position))}});
+    transports::add_queueing(event, attributes);
+    one.attributes = publisher_->frame(attributes);
     const std::optional<BinaryBody> binary = binary_body(event.event_payload);
     one.payload = publisher_->frame(binary ? binary->bytes : event.event_payload);
     publication_.accept(event);  // what can't be sent leaves no hole that looks like a loss
@@ -80,6 +106,7 @@ class ZmqPubTransport final : public ITransport {
   transports::Publication publication_;
   std::unique_ptr<transports::ReplayServer> replay_;
   std::unique_ptr<transports::Publisher> publisher_;
+  std::optional<transports::Follower> follower_;
 };
 
 }  // namespace

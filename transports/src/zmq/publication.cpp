@@ -46,6 +46,11 @@ void Publication::accept(const Event& event) {
   last_by_topic_[event.topic.value_or("")] = ++head_.sequence;
 }
 
+void Publication::interrupt() {
+  const std::lock_guard lock(mutex_);
+  begin_epoch();
+}
+
 Head Publication::head() const {
   const std::lock_guard lock(mutex_);
   return head_;

@@ -39,6 +39,8 @@ class Publication {
   /// It is.
   void accept(const Event& event);
   [[nodiscard]] Head head() const;
+  /// Begins a new epoch, at which subscribers ask for a replay, and so learn of events that are gone.
+  void interrupt();
 
  private:
   static constexpr std::size_t kMostTopics = 100'000;

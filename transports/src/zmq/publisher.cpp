@@ -21,6 +21,9 @@ constexpr std::size_t kListedTopics = 1000;                ///< in a heartbeat
 constexpr std::chrono::milliseconds kShortestBeat{10};     ///< between heartbeats for newcomers
 constexpr std::chrono::seconds kTimeToCatchUp{1};
 constexpr std::chrono::milliseconds kRoomLook{1};
+/// ZeroMQ drops what is published before a subscriber has connected. Ours try every 250 ms, and libzmq by default
+/// every 100 to 200 ms. A plain SUB socket has no replay, and a relay that drains may be gone before one is asked for.
+constexpr std::chrono::milliseconds kTimeToConnect{500};
 
 /// ZeroMQ takes in all subscriptions that wait before any of them can be counted, so few may wait.
 constexpr std::size_t kMostWaitingSubscriptionBytes = 64U << 10U;
@@ -33,6 +36,7 @@ Publisher::Publisher(Premises& premises, const ZmqPubOptions& options, Head head
       replay_(std::move(replay)),
       start_(start),
       heartbeat_(options.heartbeat),
+      connected_by_(SteadyClock::now() + kTimeToConnect),
       unsent_(queue_budget(options.high_water_bytes), options.high_water),
       listener_(premises, zmq::socket_type::xpub, options.endpoint,
                 {.outgoing = options.high_water, .largest_frame = kLargestSubscriptionFrame},
@@ -45,9 +49,15 @@ Publisher::~Publisher() {
   stop_ = true;
   bell_.ring();
   thread_.join();
+  try {
+    send_heartbeat(true);
+  } catch (const zmq::error_t&) {
+    // Subscribers then take the end for a crash.
+  }
 }
 
 void Publisher::make_room() {
+  std::this_thread::sleep_until(connected_by_);
   if (await_room()) return;
   overfull_ = true;
   bell_.ring();
@@ -83,7 +93,7 @@ void Publisher::publish(std::vector<Outgoing> batch, const Head& head) {
     (void)send(listener_.socket(), frames);
   }
   // Sending takes the socket's signals, which the thread would wait for in vain.
-  if ((listener_.socket().get(zmq::sockopt::events) & ZMQ_POLLIN) != 0) bell_.ring();
+  if ((uninterrupted([&] { return listener_.socket().get(zmq::sockopt::events); }) & ZMQ_POLLIN) != 0) bell_.ring();
 }
 
 void Publisher::note_topic(const Outgoing& one) {
@@ -120,10 +130,11 @@ Duration Publisher::until_beat() {
   return std::chrono::duration_cast<Duration>(next_beat_ - SteadyClock::now());
 }
 
-void Publisher::send_heartbeat() {
+void Publisher::send_heartbeat(bool is_last) {
   if (std::exchange(epoch_, head_.epoch) != head_.epoch) beat_ = 0;
   Heartbeat heartbeat{
       head_.epoch, ++beat_, head_.sequence, head_.position, replay_, {}, std::exchange(more_topics_, false)};
+  heartbeat.last = is_last;
   if (!head_.position) heartbeat.start = start_;
   heartbeat.topics.assign(recent_topics_.begin(), recent_topics_.end());
   recent_topics_.clear();

@@ -35,7 +35,8 @@ class Publisher {
   Publisher(const Publisher&) = delete;
   Publisher& operator=(const Publisher&) = delete;
 
-  /// Before the frames of a batch are made. Waits only above high_water_bytes, and two seconds at most.
+  /// Before the frames of a batch are made. Waits only for the subscribers of a new publisher to connect, and above
+  /// high_water_bytes, two seconds at most.
   void make_room();
   /// The text as a frame of an Outgoing.
   [[nodiscard]] zmq::message_t frame(std::string_view text) const { return unsent_.frame(text); }
@@ -58,7 +59,7 @@ class Publisher {
   void cut_off_laggards();
   void note_topic(const Outgoing& one);
   [[nodiscard]] Duration until_beat();
-  void send_heartbeat();
+  void send_heartbeat(bool is_last = false);
   /// All that are there, or as many as are read at once: then true.
   bool read_subscriptions();
   [[nodiscard]] bool is_flood(int connection, std::size_t bytes);
@@ -70,6 +71,7 @@ class Publisher {
   std::string replay_;
   std::optional<Position> start_;
   Duration heartbeat_;
+  SteadyClock::time_point connected_by_;  ///< Subscribers that were waiting for this publisher have connected by then.
   UnsentBytes unsent_;
   Listener listener_;
 

@@ -37,13 +37,14 @@ int Readiness::descriptor() {
   return epoll_fd_;
 }
 
-void Readiness::arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest, int other) noexcept {
+void Readiness::arm(std::initializer_list<RelayLink*> links, Duration longest) noexcept {
   if (epoll_fd_ < 0) return;
-  if (other >= 0) add_to_epoll(epoll_fd_, other);
   try {
-    for (zmq::socket_t* socket : sockets) {
-      add_to_epoll(epoll_fd_, socket->get(zmq::sockopt::fd));
-      if ((socket->get(zmq::sockopt::events) & ZMQ_POLLIN) != 0) longest = Duration{0};
+    for (RelayLink* link : links) {
+      if (link == nullptr) continue;
+      add_to_epoll(epoll_fd_, link->gate_descriptor());
+      add_to_epoll(epoll_fd_, link->socket().get(zmq::sockopt::fd));
+      if ((link->socket().get(zmq::sockopt::events) & ZMQ_POLLIN) != 0) longest = Duration{0};
     }
   } catch (const zmq::error_t&) {
     longest = Duration{0};  // A signal has interrupted it, and the next poll asks again.

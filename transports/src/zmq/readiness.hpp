@@ -3,7 +3,7 @@
 
 #include <initializer_list>
 
-#include "zmq/zmq_api.hpp"
+#include "zmq/relay_link.hpp"
 
 namespace waybill::transports {
 
@@ -18,9 +18,9 @@ class Readiness {
 
   /// It is readable at first, so that the loop begins with a poll. Throws std::system_error.
   [[nodiscard]] int descriptor();
-  /// Call it after the last use of the sockets. The descriptor is then readable when one of them has a message, when
-  /// the descriptor `other` is, or after `longest`.
-  void arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest, int other = -1) noexcept;
+  /// Call it after the last use of the links, of which some may be null. The descriptor is then readable when one of
+  /// them has a message, or after `longest`.
+  void arm(std::initializer_list<RelayLink*> links, Duration longest) noexcept;
 
  private:
   int epoll_fd_{-1};

@@ -1,7 +1,10 @@
 #pragma once
 // What both kinds of subscriber do with sockets and messages.
 
+#include <algorithm>
+
 #include "waybill/transports/subscriber.hpp"
+#include "zmq/seen.hpp"
 #include "zmq/subscriber_url.hpp"
 #include "zmq/wire.hpp"
 #include "zmq/zmq_api.hpp"
@@ -11,21 +14,6 @@ namespace waybill::transports {
 inline constexpr int kReadAtOnce = 1000;
 inline constexpr int kMostWaiting = 100;            ///< messages for a relay that is away
 inline constexpr std::chrono::seconds kSilence{5};  ///< then something may be wrong with the relay, or lost
-
-/// Common options, keys, and a quick way back after a lost connection. Throws ConfigError.
-///
-/// No ZMQ_IMMEDIATE: when a relay dies in the middle of a message it makes libzmq abort (its issue 3663).
-inline void set_receiver_options(zmq::socket_t& socket, const SubscriberUrl& url, SocketLimits limits) {
-  limits.largest_frame = std::int64_t{1} << 30;  // the largest max_payload there is
-  set_common_options(socket, limits);
-  // Keep-alive rests while a hello or a request is unacknowledged, so a cut link needs this limit in milliseconds too.
-  // The relay has none, because it would also end the connection of a subscriber that is only slow to read.
-  socket.set(zmq::sockopt::tcp_maxrt, 11'000);
-  socket.set(zmq::sockopt::ipv6, true);
-  socket.set(zmq::sockopt::reconnect_ivl, 50);
-  socket.set(zmq::sockopt::reconnect_ivl_max, 1000);
-  set_curve_client(socket, url.curve);
-}
 
 /// For the user, after a while.
 [[nodiscard]] inline std::string nothing_heard(const SubscriberUrl& url) {
@@ -42,5 +30,45 @@ inline void read_event(const Frames& frames, std::size_t first, const Place& pla
   event.bookmark.epoch = place.epoch;
   event.bookmark.position = place.position;
 }
+
+/// Gives events to a subscriber's callbacks, each once, and says how long to pause after a failure. Thread-confined.
+class Handover {
+ public:
+  explicit Handover(Duration longest_pause) : longest_pause_(longest_pause) {}
+
+  /// Returns false for an event that was handed over before. Throws what the callbacks throw. `key` is Place::key.
+  [[nodiscard]] bool offer(const SubscriberCallbacks& callbacks, const ReceivedEvent& event, std::uint64_t key) {
+    if (seen_.contains(key)) return false;
+    pause_ = std::clamp<Duration>(2 * pause_, kFirstPause, longest_pause_);  // It stays if a callback throws.
+    try {
+      callbacks.event(event);
+    } catch (const PayloadError& error) {
+      // It would never fit. Without a callback for it the program gets the exception, and once is enough: if it
+      // catches that, it has been told, and if it doesn't, the next run begins with this event.
+      if (!callbacks.unfit) {
+        note_handled(key);
+        throw;
+      }
+      callbacks.unfit(event, error);
+    }
+    note_handled(key);
+    return true;
+  }
+  /// It doubles with each failure in a row.
+  [[nodiscard]] Duration pause() const { return pause_; }
+  void forget_events() { seen_ = {}; }
+
+ private:
+  static constexpr std::chrono::milliseconds kFirstPause{10};
+
+  void note_handled(std::uint64_t key) {
+    seen_.add(key);
+    pause_ = Duration{0};
+  }
+
+  SeenEvents seen_;
+  Duration longest_pause_;
+  Duration pause_{0};
+};
 
 }  // namespace waybill::transports

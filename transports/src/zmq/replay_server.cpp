@@ -64,11 +64,14 @@ ReplayServer::~ReplayServer() {
 }
 
 void require_replayable(const ZmqPubOptions& options) {
-  if (!options.open_store) throw ConfigError("replay= needs a store to replay from, and this program gave none");
+  const std::string advice = "; use zmq+ack, or add replay=no to accept that subscribers lose what they miss";
+  if (!options.open_store)
+    throw ConfigError("zmq+pub can replay only a route of a store, and not a subscription or a bare transport" +
+                      advice);
   try {
     (void)ready_to_replay(options.open_store());
   } catch (const StorageError& error) {
-    if (error.code() == ErrorCode::invalid) throw ConfigError(std::string("replay=: ") + error.what());
+    if (error.code() == ErrorCode::invalid) throw ConfigError(error.what() + advice);
     // The first request tries again, and says why it can't be served.
   }
 }

@@ -3,23 +3,16 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <string>
 #include <utility>
 #include <vector>
 
-#include "waybill/transports/subscriber.hpp"
-
 namespace waybill::transports {
 
-/// The last so many events. Thread-compatible.
-///
-/// By number and id together: ids alone would say that the events of a store that was started anew were seen.
+/// The keys (Place::key) of the last so many events. Thread-compatible.
 class SeenEvents {
  public:
-  [[nodiscard]] bool contains(const ReceivedEvent& event) const { return slots_[slot_of(key_of(event))] != kFree; }
-  void add(const ReceivedEvent& event) {
-    const std::uint64_t key = key_of(event);
+  [[nodiscard]] bool contains(std::uint64_t key) const { return slots_[slot_of(key)] != kFree; }
+  void add(std::uint64_t key) {
     std::uint64_t& slot = slots_[slot_of(key)];
     if (slot != kFree) return;
     slot = key;
@@ -37,13 +30,6 @@ class SeenEvents {
  private:
   static constexpr std::size_t kMost = 100'000;
   static constexpr std::uint64_t kFree = 0;
-  /// 64 bits: among 100,000 events one in 10^14 is taken for another.
-  [[nodiscard]] static std::uint64_t key_of(const ReceivedEvent& event) {
-    constexpr std::uint64_t kSpread = 0x9E3779B97F4A7C15;  // odd, so that no two ids become one
-    const std::uint64_t key =
-        std::hash<std::string>{}(event.event_no) ^ (static_cast<std::uint64_t>(event.bookmark.position.id) * kSpread);
-    return key == kFree ? 1 : key;
-  }
   [[nodiscard]] std::size_t wrapped(std::uint64_t at) const {
     return static_cast<std::size_t>(at & (slots_.size() - 1));
   }

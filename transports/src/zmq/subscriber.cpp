@@ -60,6 +60,10 @@ std::string to_cloudevent(const ReceivedEvent& event) {
   return transports::join_cloudevent(event.attributes, event.payload);
 }
 
+void Subscriber::rewind(Timestamp) {
+  throw ConfigError("only a subscriber of zmq+pub can rewind; for zmq+ack, use `waybill send --again`");
+}
+
 void Subscriber::run() {
   while (!stopped()) poll(kLook);
 }

@@ -3,6 +3,7 @@
 #include <simdjson.h>
 
 #include <algorithm>
+#include <functional>
 #include <nlohmann/json.hpp>
 
 #include "waybill/binary_body.hpp"
@@ -13,6 +14,8 @@
 
 namespace waybill::transports {
 namespace {
+
+constexpr std::string_view kQueueing = "waybillqueued";
 
 using detail::object_of;
 using Json = nlohmann::json;
@@ -66,6 +69,7 @@ std::optional<Place> parse_place(std::string_view attributes) {
     std::string_view text;
     const bool is_text = value.get(text) == simdjson::SUCCESS;
     if (is_text && (name == "waybillno" || (name == "id" && place.event_no.empty()))) place.event_no = text;
+    if (name == "time" || name == kQueueing) place.key += std::hash<std::string_view>{}(text) + name.size();
     if (name == "epoch" && is_text) place.epoch = text;
     if (name == "position" && is_text) position = parse_position(text);
     if (name == "sequence" && value.get(place.sequence) != simdjson::SUCCESS) place.sequence = 0;
@@ -73,7 +77,22 @@ std::optional<Place> parse_place(std::string_view attributes) {
   }
   if (!position || place.epoch.empty() || place.event_no.empty()) return std::nullopt;
   place.position = *position;
+  constexpr std::uint64_t kSpread = 0x9E3779B97F4A7C15;  // odd, so that no two ids become one
+  place.key += std::hash<std::string>{}(place.event_no) ^ (static_cast<std::uint64_t>(position->id) * kSpread);
+  place.key = std::max<std::uint64_t>(place.key, 1);
   return place;
+}
+
+// No attempt changes published_time but the one that succeeds. A subscription tells its queueing in locked_by.
+void add_queueing(const Event& event, std::string& attributes) {
+  constexpr std::string_view kOfSubscription = "subscription ";
+  std::string queueing;
+  if (event.locked_by && event.locked_by->starts_with(kOfSubscription))
+    queueing = event.locked_by->substr(kOfSubscription.size());
+  else if (event.published_time)
+    queueing = std::to_string(event.published_time->time_since_epoch().count());
+  if (!queueing.empty())
+    attributes.insert(attributes.size() - 1, ",\"" + std::string(kQueueing) + "\":" + dump(Json(queueing)));
 }
 
 std::string to_text(const Heartbeat& heartbeat) {
@@ -84,6 +103,7 @@ std::string to_text(const Heartbeat& heartbeat) {
                                {"topics", Json::object()}});
   put_position(json, "position", heartbeat.position);
   put_position(json, "start", heartbeat.start);
+  if (heartbeat.last) json["last"] = true;
   if (!heartbeat.replay.empty()) json["replay"] = heartbeat.replay;
   for (const auto& [topic, sequence] : heartbeat.topics) json["topics"][topic] = sequence;
   return dump(json);
@@ -94,6 +114,7 @@ std::optional<Heartbeat> parse_heartbeat(std::string_view text) {
   Heartbeat heartbeat{text_at(json, "epoch"),        number_at(json, "beat"),   number_at(json, "sequence"),
                       position_at(json, "position"), text_at(json, "replay"),   {},
                       flag_at(json, "more"),         position_at(json, "start")};
+  heartbeat.last = flag_at(json, "last");
   if (heartbeat.epoch.empty() || heartbeat.beat <= 0) return std::nullopt;
   const auto topics = json.find("topics");
   if (topics != json.end() && topics->is_object())
@@ -193,7 +214,7 @@ std::string join_cloudevent(std::string_view attributes, std::string_view payloa
   bool is_json = true;
   // Not through an OrderedJson, which searches all its keys for each new one.
   for (auto& [name, value] : json_fields(attributes, attributes.size())) {
-    if (is_added(name)) continue;
+    if (is_added(name) || name == kQueueing) continue;
     if (name == "datacontenttype" && value.starts_with('"')) is_json = is_json_type(json_unquote(value));
     if (name.starts_with(kAside) && is_added(name.substr(kAside.size()))) name.erase(0, kAside.size());
     if (std::all_of(name.begin(), name.end(), [](char c) { return c >= 'a' && c <= 'z'; }))

@@ -37,7 +37,14 @@ struct Place {
   std::int64_t previous{0};  ///< the sequence of the message before on this topic; 0: none
   Position position{};       ///< in the order of publication
   std::string event_no;      ///< the attribute `id`
+  /// It is the same when a relay repeats an event after a crash, and differs when the event is sent again on purpose.
+  /// A store that is made anew or restored uses numbers and ids again, so the event's time is a part of it. It is never
+  /// 0. Among 100,000 events, one in 10^14 is taken for another.
+  std::uint64_t key{0};
 };
+/// Adds the attribute `waybillqueued` for a claimed event that was queued by a resend or for a subscription. It names
+/// that queueing, and so is the same for all attempts.
+void add_queueing(const Event& event, std::string& attributes);
 /// nullopt: not the attributes of an event of ours.
 [[nodiscard]] std::optional<Place> parse_place(std::string_view attributes);
 
@@ -56,6 +63,7 @@ struct Heartbeat {
   bool more{false};                                          ///< there were more topics than are listed
   /// Stands in for a missing `position`: all that this publisher will send lies behind it.
   std::optional<Position> start{};
+  bool last{false};  ///< The publisher ends, so its epoch has no further event.
 };
 [[nodiscard]] std::string to_text(const Heartbeat& heartbeat);
 [[nodiscard]] std::optional<Heartbeat> parse_heartbeat(std::string_view text);

@@ -42,12 +42,7 @@ bool receive(zmq::socket_t& socket, Frames& frames) {
   frames.clear();
   for (bool more = true; more;) {
     zmq::message_t frame;
-    try {
-      if (!socket.recv(frame, zmq::recv_flags::dontwait)) return false;
-    } catch (const zmq::error_t& error) {
-      if (error.num() == EINTR) return false;
-      throw;
-    }
+    if (!uninterrupted([&] { return socket.recv(frame, zmq::recv_flags::dontwait); })) return false;
     more = frame.more();
     if (frames.size() < kMostFrames) frames.push_back(std::move(frame));
   }
@@ -58,7 +53,7 @@ bool send(zmq::socket_t& socket, Frames& frames) {
   for (std::size_t at = 0; at < frames.size(); ++at) {
     const auto more = at + 1 < frames.size() ? zmq::send_flags::sndmore : zmq::send_flags::none;
     // Only the first frame can find the queue full: a message is queued whole.
-    if (!socket.send(frames[at], more | zmq::send_flags::dontwait)) return false;
+    if (!uninterrupted([&] { return socket.send(frames[at], more | zmq::send_flags::dontwait); })) return false;
   }
   return true;
 }

@@ -2,6 +2,7 @@
 // The one place that includes cppzmq, and what all our sockets have in common.
 
 #include <atomic>
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -28,6 +29,19 @@ struct SocketLimits {
 /// What comes in has no limit, and no socket may set ZMQ_RCVHWM: gate.hpp says why, and has the limit instead. Nor may
 /// one use ZMQ_HEARTBEAT_IVL, which would abort a peer that has such a limit.
 void set_common_options(zmq::socket_t& socket, const SocketLimits& limits);
+
+/// Repeats a call that does not block until no signal interrupts it. libzmq looks into its mailbox within most calls,
+/// also between two frames of a message, and fails with EINTR if a signal comes then, even under SA_RESTART.
+template <class Call>
+auto uninterrupted(Call call) {
+  for (;;) {
+    try {
+      return call();
+    } catch (const zmq::error_t& error) {
+      if (error.num() != EINTR) throw;
+    }
+  }
+}
 
 /// The frames of one message without waiting, at most `kMostFrames` of them; false: none is there.
 [[nodiscard]] bool receive(zmq::socket_t& socket, Frames& frames);

@@ -33,7 +33,8 @@ constexpr std::array<OptionSpec, 8> kPubOptions{{
     kHighWater,
     kHighWaterBytes,
     {"replay", OptionType::text, "",
-     "HOST:PORT or /path of a second socket, from which subscribers fetch events that they missed; empty: none"},
+     "HOST:PORT or /path of a second socket, from which subscribers fetch events that they missed; empty: a free port "
+     "of the same host, or PATH.replay; no: none, and missed events are lost"},
     {"heartbeat", OptionType::duration, "1s",
      "the time between heartbeat messages, by which subscribers notice missed events", "10ms..1m"},
     kKeyFile,
@@ -80,6 +81,13 @@ void read_listen_options(const Url& url, const Options& given, const OpenContext
   options.socket_mode = static_cast<unsigned>(std::stoul(mode, nullptr, 8));
 }
 
+/// Heartbeats announce the address, so subscribers need not know it.
+std::string replay_endpoint_for(const std::string& endpoint, const std::string& option) {
+  if (option == "no") return {};
+  if (!option.empty()) return replay_endpoint(option);
+  return endpoint.starts_with("ipc://") ? endpoint + ".replay" : endpoint.substr(0, endpoint.rfind(':')) + ":0";
+}
+
 /// For a trial: the transport listens where nobody else can reach it.
 void withhold_endpoint(ZmqListenOptions& options, const WouldListen& would_listen) {
   would_listen(tried_endpoint(options.endpoint, options));
@@ -102,7 +110,7 @@ TransportRegistry::Entry pub_entry(const char* usage, const WouldListen& trial) 
             const Options given(url, kPubOptions);
             ZmqPubOptions options;
             read_listen_options(url, given, context, options);
-            options.replay = replay_endpoint(given.text("replay"));
+            options.replay = replay_endpoint_for(options.endpoint, given.text("replay"));
             options.heartbeat = given.duration("heartbeat");
             options.routes = context.routes;
             options.open_store = context.open_store;
@@ -110,7 +118,7 @@ TransportRegistry::Entry pub_entry(const char* usage, const WouldListen& trial) 
             if (trial) withhold_endpoint(options, trial);
             return make_zmq_pub_transport(std::move(options));
           },
-          usage, "ZeroMQ fan-out to subscribers; an event counts as delivered even if none receives it", kPubOptions};
+          usage, "ZeroMQ fan-out to subscribers, which fetch missed events from the store", kPubOptions};
 }
 
 TransportRegistry::Entry ack_entry(const char* usage, const WouldListen& trial) {

@@ -1,6 +1,7 @@
 #pragma once
 // Lets all transports of a relay share one connection to the store, and one cached copy of the store's identity.
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -29,6 +30,9 @@ struct TransportStore {
 
   Store::Connect connect;
   std::shared_ptr<Shared> shared{std::make_shared<Shared>()};
+  /// For a route that one relay sends at a time. Returns nullopt if that is this relay. Otherwise it returns the other
+  /// relay's owner, or "" while none has taken over. It reads the store, and may be called from any thread.
+  std::function<std::optional<std::string>(IEventRepository&)> other_sender{};
 };
 
 }  // namespace waybill::detail

@@ -59,17 +59,20 @@ struct SubscriberOptions {
 };
 
 /// Called from within poll() and run(). What they throw comes out of there; the event then counts as not received, and
-/// comes again with those behind it.
+/// comes again with those behind it, after a pause that grows with each failure in a row.
 struct SubscriberCallbacks {
   std::function<void(const ReceivedEvent&)> event;
   std::function<void(const Gap&)> gap;  ///< may be empty
   /// May be empty. After events, and now and then while it is quiet: the time to keep what was received, and the
   /// bookmark. zmq+ack acknowledges events when it has returned, and not before.
   std::function<void(const Bookmark&)> progress;
+  /// Gets an event for which `event` has thrown PayloadError; the subscriber then goes on. If it is empty, poll()
+  /// throws that error once, and the next poll() goes on behind the event.
+  std::function<void(const ReceivedEvent&, const PayloadError&)> unfit{};
 
   /// Gives the events of one type to a function that takes T, a struct of waybill/typed.hpp, and if it wishes the
   /// ReceivedEvent too. T need be named only if the function takes `auto`. Other types go to the `event` that was set
-  /// before, if any. For a payload that does not fit, poll() throws PayloadError.
+  /// before, if any. A payload that does not fit goes to `unfit`.
   template <class T = void, class Function>
   SubscriberCallbacks& on(Function handler) {
     using Payload = detail::PayloadOf<T, Function>;
@@ -101,6 +104,9 @@ class Subscriber {
   virtual ~Subscriber() = default;
   /// Works for at most `longest`, or until one batch of messages was handled. Returns how many events there were.
   virtual std::size_t poll(Duration longest) = 0;
+  /// From the next poll() on, hands out again the events that were published since that time. `Timestamp{}` is the
+  /// start. Throws ConfigError for a time in the future, and on zmq+ack, which keeps no events.
+  virtual void rewind(Timestamp time);
   /// Returns a descriptor for an event loop of your own: call `poll(Duration{0})` whenever it is readable. It belongs
   /// to the subscriber. The built-in ones throw std::system_error if it can't be made; others may return -1.
   [[nodiscard]] virtual int descriptor() { return -1; }
