@@ -30,16 +30,16 @@ INSERT INTO biz_outbox_event ({columns}) VALUES {rows}
 TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL CAST(? AS SIGNED) MICROSECOND
 
 -- name: find
-SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers})
-UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
+SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers})
+UNION ALL SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
 -- name: find_archived
 -- The LIMIT is more than any statement has numbers, and replaces the sql_select_limit of the caller's session.
-SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers}) LIMIT 65536
+SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({numbers}) LIMIT 65536
 
 -- name: find_latest
 -- A locking read sees a row that is newer than the caller's snapshot.
-SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers}) LOCK IN SHARE MODE
+SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers}) LOCK IN SHARE MODE
 
 -- name: rounds
 -- Answers a row if the payload's column has MySQL's JSON type, which rounds long numbers.
@@ -54,6 +54,15 @@ FROM biz_outbox_event ORDER BY id
 -- name: consume
 -- IGNORE would cut a value that is too long, but the packages refuse those.
 INSERT IGNORE INTO biz_event_inbox (consumer, event_no, consume_time) VALUES (?, ?, UTC_TIMESTAMP(6))
+
+-- name: origins
+-- A locking read sees a row that is newer than the caller's snapshot.
+SELECT event_no FROM biz_event_inbox WHERE consumer = ? AND event_no BETWEEN ? AND ? LIMIT 2 LOCK IN SHARE MODE
+
+-- name: standing
+CAST(publish_status AS CHAR) AS status, CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', next_retry_time) AS CHAR) AS due,
+    CAST(CASE WHEN publish_status = 0 AND version = 0 AND next_retry_time > update_time THEN NULL
+        ELSE TIMESTAMPDIFF(MICROSECOND, '1970-01-01', update_time) END AS CHAR) AS passed
 
 -- name: content
 event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS CHAR) AS event_version, event_source,

@@ -42,8 +42,8 @@ CAST(CAST(? AS text) AS integer)
 timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
 
 -- name: find
-SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers})
-UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
+SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers})
+UNION ALL SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS text) AS max_retry_count,
@@ -52,6 +52,17 @@ FROM biz_outbox_event ORDER BY id
 
 -- name: consume
 INSERT INTO biz_event_inbox (consumer, event_no, consume_time) VALUES (?, ?, now()) ON CONFLICT DO NOTHING
+
+-- name: origins
+SELECT event_no FROM biz_event_inbox WHERE consumer = ? AND event_no BETWEEN ? AND ? LIMIT 2
+
+-- name: standing
+-- Casting an infinite time would abort the caller's transaction.
+CAST(publish_status AS text) AS status,
+    CAST(CASE WHEN isfinite(next_retry_time) THEN CAST(extract(epoch FROM next_retry_time) * 1000000 AS bigint) END
+        AS text) AS due,
+    CAST(CASE WHEN publish_status = 0 AND version = 0 AND next_retry_time > update_time THEN NULL
+        WHEN isfinite(update_time) THEN CAST(extract(epoch FROM update_time) * 1000000 AS bigint) END AS text) AS passed
 
 -- name: content
 event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS text) AS event_version, event_source,

@@ -24,8 +24,8 @@ SELECT *, CASE WHEN NOT EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE eve
 FROM (VALUES {rows})
 
 -- name: find
-SELECT {content} FROM biz_outbox_event WHERE event_no IN ({numbers})
-UNION ALL SELECT {content} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
+SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers})
+UNION ALL SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS TEXT) AS max_retry_count,
@@ -42,6 +42,17 @@ VALUES (?, ?, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)) ON 
 INSERT INTO biz_event_inbox (consumer, event_no, consume_time)
 SELECT *, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER) FROM (VALUES (?, ?))
 WHERE NOT EXISTS (SELECT 1 FROM biz_event_inbox WHERE consumer = column1 AND event_no = column2)
+
+-- name: origins
+-- The consumer, and the first and the last key that an origin of one number can have. Two rows are enough to know.
+SELECT event_no FROM biz_event_inbox WHERE consumer = ? AND event_no BETWEEN ? AND ? LIMIT 2
+
+-- name: standing
+-- What a repeat needs beside the content: the status, the due time, and the time up to which a relay may have
+-- replaced a due time. That is NULL while the event waits for its first one. It is filled into the statements above.
+CAST(publish_status AS TEXT) AS status, CAST(next_retry_time AS TEXT) AS due,
+    CAST(CASE WHEN publish_status = 0 AND version = 0 AND next_retry_time > update_time THEN NULL
+        ELSE update_time END AS TEXT) AS passed
 
 -- name: content
 -- What tells a duplicate from a conflict. It is filled into the statements above.

@@ -15,6 +15,7 @@
 #include "waybill/backends/sqlite.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
+#include "waybill/event_identity.hpp"
 #include "waybill/transports/receive.hpp"
 
 namespace waybill::test {
@@ -26,7 +27,7 @@ using nlohmann::json;
 struct Application {
   std::function<void(const std::string&)> run;
   std::function<std::vector<AppendResult>(std::span<const NewEvent>, const IdGenerator&)> append;
-  std::function<bool(const std::string&, const std::string&)> consume_once;
+  std::function<bool(const std::string&, EventIdentity)> consume_once;
 };
 
 template <class Outbox, class Inbox, class Connection, class Handle>
@@ -38,8 +39,8 @@ Application application_on(const std::shared_ptr<Connection>& connection, Handle
             options.next_id = next_id;
             return Outbox(handle, options).append(events);
           },
-          [handle](const std::string& consumer, const std::string& no) {
-            return Inbox(handle).consume_once(consumer, no);
+          [handle](const std::string& consumer, EventIdentity event) {
+            return Inbox(handle).consume_once(consumer, event);
           }};
 }
 
@@ -118,6 +119,7 @@ json received(const json& request) {
   json events = json::array();
   for (const WebhookEvent& event : receive(request.at("headers"), body, options))
     events.push_back({{"event_no", event.event_no},
+                      {"origin", event.origin},
                       {"event_type", event.event_type},
                       {"event_source", event.event_source},
                       {"aggregate_type", event.aggregate_type.value_or("")},
@@ -136,7 +138,8 @@ class Agent {
     if (op == "drivers") return {{"sqlite", {"sqlite3"}}, {"mysql", {"libmysqlclient"}}, {"postgres", {"libpq"}}};
     if (op == "events") return {{"result", events_in(url_)}};
     if (op == "consume_once")
-      return {{"result", application_.consume_once(text_of(request.at("consumer")), text_of(request.at("event_no")))}};
+      return {{"result", application_.consume_once(text_of(request.at("consumer")),
+                                                   {text_of(request.at("event_no")), request.value("origin", "")})}};
     if (op == "receive") return {{"result", received(request)}};
     if (op == "append") return append(json::array({request.at("event")}), request).front();
     if (op == "append_all") return {{"result", append(request.at("events"), request)}};
@@ -167,8 +170,8 @@ class Agent {
       };
     json answers = json::array();
     for (const AppendResult& result : application_.append(events, next_id)) {
-      constexpr std::array kResults{"inserted", "duplicate", "conflict"};
-      json answer{{"result", kResults.at(static_cast<std::size_t>(result.status))}, {"field", result.difference}};
+      json answer{{"result", result.status == AppendStatus::inserted ? "inserted" : "duplicate"}};
+      if (result.status == AppendStatus::cancelled) answer["result"] = "cancelled";
       if (!given[answers.size()].contains("event_no")) answer["event_no"] = events[answers.size()].event_no;
       answers.push_back(std::move(answer));
     }
@@ -184,6 +187,8 @@ json answer_or_failure(Agent& agent, const std::string& line) {
     return agent.answer(json::parse(line));
   } catch (const InvalidEvent& error) {
     return {{"invalid", error.field()}, {"message", error.what()}};
+  } catch (const EventConflict& error) {
+    return {{"conflict", error.field()}, {"event_no", error.event_no()}, {"message", error.what()}};
   } catch (const RefusedRequest& refusal) {
     constexpr std::array kReasons{"unsigned", "bad_signature", "bad_time", "malformed"};
     return {{"refused", kReasons.at(static_cast<std::size_t>(refusal.reason()))},

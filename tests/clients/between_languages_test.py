@@ -23,7 +23,7 @@ def check_repetitions(agents, when):
         answer = repeater.append_alone(event_by(writer.language))
         assert answer.get("result") == "duplicate", f"{where}: {answer}"
         answer = repeater.append_alone(event_by(writer.language, data={**DATA, "none": 0}))
-        assert (answer.get("result"), answer.get("field")) == ("conflict", "event_payload"), f"{where}: {answer}"
+        assert answer.get("conflict") == "event_payload", f"{where}: {answer}"
 
 
 def check_inbox(agents):

@@ -21,7 +21,7 @@ int main() {  // NOLINT(bugprone-exception-escape): a receiver that cannot start
     try {
       SQLite::Transaction transaction(database);
       for (const waybill::WebhookEvent& event : waybill::receive(request.headers, request.body, options)) {
-        if (!inbox.consume_once("billing", event.event_no)) continue;
+        if (!inbox.consume_once("billing", event.identity())) continue;
         SQLite::Statement insert(database, "INSERT INTO received VALUES (?, ?, ?)");
         SQLite::bind(insert, event.event_no, event.event_type, event.body);
         insert.exec();

@@ -55,17 +55,25 @@ def body_of(members: Json) -> bytes:
     return base64.b64decode(members["body_base64"]) if "body_base64" in members else expanded(members["body"]).encode()
 
 
+def signatures(template: str, content: bytes) -> str:
+    """Replaces each {NAME} by the signature of the content under that secret."""
+    def signature(match: re.Match[str]) -> str:
+        key = base64.b64decode(SECRETS[match[1]].partition("_")[2])
+        return "v1," + base64.b64encode(hmac.digest(key, content, "sha256")).decode()
+
+    return re.sub(r"\{(\w+)\}", signature, template)
+
+
 def request_of(case: Json) -> tuple[dict[str, str], bytes]:
     request = changed(VECTORS["base"], case)
     signed = changed(request, case.get("signed", {}))
-    parts = [signed["headers"].get(name, "").encode() for name in ("webhook-id", "webhook-timestamp")]
-
-    def signature(match: re.Match[str]) -> str:
-        key = base64.b64decode(SECRETS[match[1]].partition("_")[2])
-        return "v1," + base64.b64encode(hmac.digest(key, b".".join([*parts, body_of(signed)]), "sha256")).decode()
-
+    id_, time_, entries, origin = (signed["headers"].get(name, "") for name in (
+        "webhook-id", "webhook-timestamp", "webhook-signature", "Waybill-Origin"))
+    content = f"{id_}.{time_}.".encode() + body_of(signed)
+    of_origin = f"{origin} {signatures(entries, content)}".encode()
     spell = getattr(str, case.get("names", "strip"))
-    headers = {spell(name): re.sub(r"\{(\w+)\}", signature, value) for name, value in request["headers"].items()}
+    headers = {spell(name): signatures(value, of_origin if name == "Waybill-Origin-Signature" else content)
+               for name, value in request["headers"].items()}
     return headers, body_of(request)
 
 
@@ -144,7 +152,7 @@ class Trial:
 
     def __init__(self, command: list[str], folder: Path) -> None:
         self.command, self.folder, self.port = command, folder, 0
-        self.wanted: set[tuple[str, str, bytes]] = set()
+        self.wanted: set[tuple[str, tuple[str, str, bytes]]] = set()  # Each effect with its origin.
         waybill("init", f"sqlite:{folder / 'billing.db'}")
         rows_of(folder / "billing.db", "CREATE TABLE received (event_no TEXT, event_type TEXT, body BLOB)")
 
@@ -164,13 +172,13 @@ class Trial:
                 watchdog.cancel()
                 process.kill()
 
-    def relay(self, lines: list[str], mode: str, *secrets: str, is_refused: bool = False) -> None:
+    def relay(self, lines: list[str], mode: str, *secrets: str, is_refused: bool = False, origin: str = "eu") -> None:
         """Delivers from a new store, so that an event can be sent again."""
         with tempfile.TemporaryDirectory(dir=self.folder) as name:
             store, events, keys = (Path(name, file) for file in ("orders.db", "events.ndjson", "secret"))
             events.write_text("\n".join(lines), encoding="utf-8")
             write_secrets(keys, secrets)
-            waybill("init", f"sqlite:{store}")
+            waybill("init", f"sqlite:{store}", "--origin", origin)
             waybill("put", f"sqlite:{store}", str(events))
             url = f"http://127.0.0.1:{self.port}/?mode={mode}&sign_secret_file={keys}&concurrency=4&timeout={PATIENCE}s"
             done = subprocess.run([os.environ["WAYBILL_COMMAND"], "relay", "--store", f"sqlite:{store}", "--to", url,
@@ -178,11 +186,11 @@ class Trial:
             rows = rows_of(store, "SELECT event_no, event_type, event_payload FROM biz_outbox_event")
             left = waybill("list", f"sqlite:{store}", "--json", "--limit", "0", "--status", "pending,failed")
             dead = waybill("list", f"sqlite:{store}", "--json", "--status", "dead")
-        what = f"{len(lines)} events in {mode} mode, signed with {' and '.join(secrets)}"
+        what = f"{len(lines)} events of {origin} in {mode} mode, signed with {' and '.join(secrets)}"
         assert (done.returncode, left.count("\n"), dead) == ((1, len(lines), "") if is_refused else (0, 0, "")), \
             f"{what}: exit status {done.returncode}\n{done.stderr[-2000:]}"
         if not is_refused:
-            self.wanted |= {(number, kind, delivered_body(payload)) for number, kind, payload in rows}
+            self.wanted |= {(origin, (number, kind, delivered_body(payload))) for number, kind, payload in rows}
         self.check_effects(what + (", are refused" if is_refused else ""))
 
     def post(self, status: int, age: int = 0, **case: Any) -> None:
@@ -195,7 +203,7 @@ class Trial:
 
     def check_effects(self, what: str) -> None:
         found = rows_of(self.folder / "billing.db", "SELECT event_no, event_type, CAST(body AS BLOB) FROM received")
-        wrong = sorted(set(found) ^ self.wanted, key=str)
+        wrong = sorted(set(found) ^ {effect for _, effect in self.wanted}, key=str)
         assert not wrong, f"{what}: {len(wrong)} effects are missing or wrong, such as {wrong[:2]!r:.600}"
         assert len(found) == len(self.wanted), f"{what}: {len(found)} effects of {len(self.wanted)} events"
         print(f"{what}: {len(found)} effects", flush=True)
@@ -222,7 +230,9 @@ def try_receiver(command: list[str], lines: list[str]) -> None:
             trial.relay(lines[:3 * quarter], "batch", "old", "new")
             trial.relay(lines, "binary", "private")
             trial.relay(lines, "batch", "new")
-        assert len(trial.wanted) == len(lines), f"{len(lines)} lines hold {len(trial.wanted)} different events"
+            assert len(trial.wanted) == len(lines), f"{len(lines)} lines hold {len(trial.wanted)} different events"
+            trial.relay(lines[:3], "binary", "private", origin="us")
+            trial.relay(lines[:6], "batch", "new", origin="us")
 
 
 def main() -> None:

@@ -42,11 +42,6 @@ def event_of(members, number, ids=0):
     return event
 
 
-def summary(answer):
-    """Returns an answer as the cases spell it in a list."""
-    return f"{answer.get('result')} {answer.get('field') or ''}".strip()
-
-
 def now_ms():
     return time.time_ns() // 1_000_000
 
@@ -63,17 +58,21 @@ class Round:
         if found != wanted:
             self.faults.append(f"{what}: {str(found)[:300]}, but expected {str(wanted)[:300]}")
 
-    def check_answer(self, what, answer, step):
+    def check_answer(self, what, answer, step, events=()):
         if step.get("may_not_tell") and answer.get("cannot_tell"):
             return
         if step["expect"] == "error":
             is_right = "error" in answer
         elif isinstance(step["expect"], list):
-            is_right = "result" in answer and list(map(summary, answer["result"])) == step["expect"]
+            is_right = "result" in answer and [one["result"] for one in answer["result"]] == step["expect"]
         elif step["expect"] == "invalid":
             is_right = answer.get("invalid") == step["field"] and step.get("says", "") in answer["message"]
+        elif step["expect"] == "conflict":
+            named = (step["field"], events[step.get("of", 0)]["event_no"])
+            is_right = (answer.get("conflict"), answer.get("event_no")) == named \
+                and all(part in answer["message"] for part in named)
         else:
-            is_right = (answer.get("result"), answer.get("field") or None) == (step["expect"], step.get("field"))
+            is_right = answer.get("result") == step["expect"]
         if not is_right:
             self.faults.append(f"{what}: {str(answer)[:300]}, for {json.dumps(step)[:400]}")
 
@@ -89,7 +88,9 @@ class Round:
             answer = self.agent.ask("append_all", events=events, **generator)
             answers = answer.get("result", [])
         after = now_ms()
-        self.check_answer(what, answer, step)
+        self.check_answer(what, answer, step, events)
+        if "written" in step:
+            answers = [{"result": "inserted"} if place in step["written"] else {} for place in range(len(events))]
         for event, given in zip(events, step.get("ids", []), strict=False):
             event["id"] = id_of(given, ids)
         new = [(event, one) for event, one in zip(events, answers, strict=False) if one.get("result") == "inserted"]
@@ -112,8 +113,9 @@ class Round:
             elif "consume_once" not in step:
                 inserted += self.append(case["name"], step, number, ids)
             else:
-                consumer, event_no = (expanded(text).replace("$", number) for text in step["consume_once"])
-                answer = self.agent.ask("consume_once", consumer=consumer, event_no=event_no)
+                texts = (expanded(text).replace("$", number) for text in step["consume_once"])
+                members = dict(zip(("consumer", "event_no", "origin"), texts, strict=False))
+                answer = self.agent.ask("consume_once", **members)
                 self.check_answer(case["name"], answer, step)
         self.agent.do("commit")
         self.committed += inserted
@@ -167,10 +169,30 @@ class Round:
         for event in events[:6]:
             self.check("after archive", self.agent.append_alone(event).get("result"), "duplicate")
         answer = self.agent.append_alone({**events[0], "event_type": "OTHER"})
-        self.check("after archive", (answer.get("result"), answer.get("field")), ("conflict", "event_type"))
+        self.check("after archive", answer.get("conflict"), "event_type")
         new = [event_of({}, f"{self.prefix} {name}") for name in ("before", "after")]
-        self.check_list("after archive", [new[0], events[0], {**events[1], "event_type": "OTHER"}, new[1]],
-                        ["inserted", "duplicate", "conflict event_type", "inserted"])
+        self.check_list("after archive", [new[0], events[0], new[1]], ["inserted", "duplicate", "inserted"])
+
+    def check_cancelled(self):
+        """A repeat says that its event will not be sent, and another event under the number is still a conflict."""
+        plain = event_of({}, f"{self.prefix} cancelled")
+        timed = event_of({"not_before_ms": 2541499200123}, f"{self.prefix} reminder")
+        self.check_list("before the cancel", [plain, timed], ["inserted", "inserted"])
+        waybill("cancel", self.url, plain["event_no"], timed["event_no"])
+        for what in ("after a cancel", "after a cancel and archive"):
+            self.check_list(what, [plain, timed, plain], ["cancelled"] * 3)
+            self.check(what, self.agent.append_alone({**plain, "topic": "t"}).get("conflict"), "topic")
+            later = {**timed, "not_before_ms": 2551499200123}
+            self.check(what, self.agent.append_alone(later).get("conflict"), "next_retry_time")
+            waybill("archive", self.url, "--older-than", "0s")
+
+    def check_postponed(self):
+        """A relay replaces the time of an event that has failed, which must not turn a repeat into a conflict."""
+        event = event_of({"not_before_ms": 1000000000123}, f"{self.prefix} postponed")
+        self.check_list("before a failure", [{**event, "not_before_ms": 2541499200123}], ["inserted"])
+        self.check("before a failure", self.agent.append_alone(event).get("conflict"), "next_retry_time")
+        run_sql(self.url, f"UPDATE biz_outbox_event SET version = 2 WHERE event_no = '{event['event_no']}'")
+        self.check_list("after a failure", [event], ["duplicate"])
 
     def check_list(self, what, events, wanted):
         self.agent.do("begin")
@@ -204,6 +226,8 @@ class Round:
             delivered = self.check_delivered()
             if not only:
                 self.check_archived(delivered)
+                self.check_cancelled()
+                self.check_postponed()
                 self.check_long_list()
                 self.check_outside_a_transaction()
         run_sql(self.url, "DELETE FROM biz_outbox_event")
@@ -211,7 +235,7 @@ class Round:
 
 
 def is_about_times(case):
-    return case["name"] in ("a delay", "an instant", "a list with times")
+    return case["name"] in ("a delay", "an instant", "a repeated instant", "a list with times")
 
 
 def without_blanks(attributes):

@@ -22,7 +22,7 @@ func TestServers(t *testing.T) {
 			must(s.DB.Exec("ALTER TABLE biz_outbox_event MODIFY event_payload JSON NOT NULL, MODIFY event_headers JSON"))
 		}
 		for _, level := range []sql.IsolationLevel{sql.LevelReadCommitted, sql.LevelRepeatableRead} {
-			for _, wanted := range []waybill.Status{waybill.Duplicate, waybill.Conflict, waybill.Inserted} {
+			for _, wanted := range []waybill.Status{waybill.Duplicate, conflict, waybill.Inserted} {
 				t.Run(fmt.Sprint("race ", level, " ", wanted), func(t *testing.T) { race(t, s, level, wanted) })
 			}
 		}
@@ -44,7 +44,7 @@ func race(t *testing.T, s *store.Store, level sql.IsolationLevel, wanted waybill
 	first, second := begin(t, s), must(s.DB.BeginTx(ctx, &sql.TxOptions{Isolation: level}))
 	defer second.Rollback()
 	must(outbox.Append(ctx, first.Executor, event))
-	if wanted == waybill.Conflict {
+	if wanted == conflict {
 		event.Type = "OTHER"
 	}
 	var result waybill.Result
@@ -69,8 +69,7 @@ func race(t *testing.T, s *store.Store, level sql.IsolationLevel, wanted waybill
 		}
 		return
 	}
-	check(t, err)
-	equal(t, result.Status, wanted)
+	equal(t, outcome(t, result, err), wanted)
 	equal(t, must(outbox.Append(ctx, second, paid(event.No+" next"))).Status, waybill.Inserted)
 	check(t, second.Commit())
 }

@@ -111,13 +111,56 @@ func TestValuesThatWouldBeDamagedAreRefused(t *testing.T) {
 	}
 }
 
+const conflict waybill.Status = "conflict"
+
+// outcome returns the status of an Append, or conflict for that error.
+func outcome(t *testing.T, result waybill.Result, err error) waybill.Status {
+	if taken := new(waybill.EventConflictError); errors.As(err, &taken) {
+		return conflict
+	}
+	check(t, err)
+	return result.Status
+}
+
+func TestDecodeKeepsTheDigitsOfLargeIntegersAndTheTypesOfOtherNumbers(t *testing.T) {
+	const id = json.Number("2007234567890123457")
+	body := []byte(`{"ID":` + id + `,"Cents":5,"Lines":[{"id":` + id + `,"price":1.5,"big":1e20}]}`)
+	lines := []any{map[string]any{"id": id, "price": 1.5, "big": 1e20}}
+	var untyped any
+	check(t, waybill.ReceivedEvent{Body: body}.Decode(&untyped))
+	equal(t, untyped, any(map[string]any{"ID": id, "Cents": 5.0, "Lines": lines}))
+
+	type order struct {
+		ID    int64
+		Cents any
+		Lines []any
+		Self  *order
+	}
+	var typed order
+	typed.Self = &typed
+	check(t, waybill.HandlerEvent{Body: body}.Decode(&typed))
+	equal(t, []any{typed.ID, typed.Cents, typed.Lines}, []any{int64(2007234567890123457), 5.0, lines})
+	equal(t, waybill.ReceivedEvent{Body: append(body, '}')}.Decode(&untyped) != nil, true)
+}
+
+func TestARawHeaderIsUTF8OrElseLatin1(t *testing.T) {
+	for _, note := range []string{"café", "caf\xe9"} {
+		header := map[string][]string{
+			"ce-specversion": {"1.0"}, "ce-id": {"E1"}, "ce-source": {"shop"}, "ce-type": {"PAID"}, "ce-note": {note},
+		}
+		events := must(waybill.Receive(header, nil, waybill.ReceiveOptions{Unverified: true}))
+		equal(t, events[0].Attributes["note"], "café")
+	}
+}
+
 func TestHalvesOfSurrogatePairsAreCompared(t *testing.T) {
 	tx, outbox := begin(t, newSQLite(t)), waybill.NewOutbox(waybill.SQLite, waybill.Options{})
 	var found []waybill.Status
 	for _, payload := range []string{`"\ud800"`, `"\uD800"`, `"\ud801"`, `"\ufffd"`, `"\u0000d800"`, `"\\ud800"`} {
 		event := paid("E1")
 		event.Payload = json.RawMessage(payload)
-		found = append(found, must(outbox.Append(ctx, tx.Executor, event)).Status)
+		result, err := outbox.Append(ctx, tx.Executor, event)
+		found = append(found, outcome(t, result, err))
 	}
 	equal(t, found, []waybill.Status{"inserted", "duplicate", "conflict", "conflict", "conflict", "conflict"})
 }

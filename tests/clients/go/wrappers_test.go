@@ -54,8 +54,11 @@ func TestAWrapperThatCannotQueryIsRefusedBeforeAnyStatement(t *testing.T) {
 	isUnsupported(t, err, "writeOnly has no method QueryContext")
 	_, err = outbox.Events(ctx, tx)
 	isUnsupported(t, err, "QueryContext")
+	received := waybill.ReceivedEvent{No: "E1", Origin: "eu"}
+	_, err = waybill.NewInbox(waybill.SQLite).ConsumeEventOnce(ctx, tx, "billing", received)
+	isUnsupported(t, err, "QueryContext")
 	equal(t, tx.statements, 0)
-	// The inbox never queries.
+	// Without an origin, the inbox never queries.
 	equal(t, must(waybill.NewInbox(waybill.SQLite).ConsumeOnce(ctx, tx, "billing", "E1")), true)
 }
 

@@ -1,6 +1,8 @@
 // The program that vectors_test.py and bench.py talk to. tests/clients/README.md has the protocol.
 import { createInterface } from "node:readline";
-import { InvalidEventError, RawJson, receive, RefusedRequestError, schemaStatements } from "waybill";
+import {
+  EventConflictError, InvalidEventError, RawJson, receive, RefusedRequestError, schemaStatements,
+} from "waybill";
 import { deliver } from "waybill/testing";
 import { connect, dialectOf, DRIVERS, kindOf, OUTBOXES } from "./connections.mjs";
 
@@ -66,11 +68,11 @@ function outboxFrom(firstId) {
   return next === undefined ? outbox : OUTBOXES[dialectOf(url)]({ nextId: () => next++ });
 }
 
-const resultOf = ({ status, field, no }) => ({ result: status, field, event_no: no });
+const resultOf = ({ status, no }) => ({ result: status, event_no: no });
 
-const receivedOf = ({ no, type, source, aggregate, topic, contentType, body, attributes }) => ({
+const receivedOf = ({ no, origin, type, source, aggregate, topic, contentType, body, attributes }) => ({
   event_no: no, event_type: type, event_source: source, aggregate_type: aggregate[0], aggregate_id: aggregate[1], topic,
-  content_type: contentType, body_base64: body.toString("base64"), attributes,
+  content_type: contentType, body_base64: body.toString("base64"), attributes, origin,
 });
 
 const OPERATIONS = {
@@ -91,8 +93,8 @@ const OPERATIONS = {
   async append_all({ events, first_id }) {
     return { result: (await outboxFrom(first_id).appendAll(connection.handle, events.map(eventOf))).map(resultOf) };
   },
-  async consume_once({ consumer, event_no }) {
-    return { result: await outbox.consumeOnce(connection.handle, consumer, event_no) };
+  async consume_once({ consumer, event_no: no, origin }) {
+    return { result: await outbox.consumeOnce(connection.handle, consumer, origin ? { no, origin } : no) };
   },
   receive({ headers, body_base64, secrets, now, tolerance, unverified }) {
     const options = { secrets, now: () => now * 1000, toleranceMs: ifGiven(tolerance, (s) => s * 1000), unverified };
@@ -119,6 +121,13 @@ const OPERATIONS = {
   },
 };
 
+function failureOf(error) {
+  const { field, no, reason, status, message } = error;
+  if (error instanceof InvalidEventError) return { invalid: field, message };
+  if (error instanceof EventConflictError) return { conflict: field, event_no: no, message };
+  return error instanceof RefusedRequestError ? { refused: reason, status, message } : { error: message };
+}
+
 const broken = (_, value) => (typeof value === "string" ? value.replaceAll("\uf8ff", "\ud800") : value);
 
 for await (const line of createInterface({ input: process.stdin })) {
@@ -126,10 +135,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   try {
     console.log(JSON.stringify((await OPERATIONS[request.op](request)) ?? {}));
   } catch (error) {
-    const { field, reason, status, message } = error;
-    if (error instanceof InvalidEventError) console.log(JSON.stringify({ invalid: field, message }));
-    else if (error instanceof RefusedRequestError) console.log(JSON.stringify({ refused: reason, status, message }));
-    else console.log(JSON.stringify({ error: message }));
+    console.log(JSON.stringify(failureOf(error)));
   }
 }
 await connection?.close();

@@ -44,7 +44,7 @@ async function races(isolation, { open, outbox, dialect }) {
       assert.ok((await outcome) instanceof pg.DatabaseError);
       assert.equal((await outcome).code, "40001");
     } else {
-      assert.equal((await outcome).status, status, String(await outcome));
+      assert.equal((await outcome).status ?? (await outcome).code, status, String(await outcome));
     }
     await second.rollback();
   }

@@ -33,6 +33,12 @@ function withEvents(name, events, work, options = {}) {
 
 const isGone = (signal) => assert.throws(() => signal(0), { code: "ESRCH" });
 
+withEvents("a handler reads a 64-bit id whole", [{ data: { id: 2n ** 62n + 1n } }], async ({ handlers }) => {
+  const read = [];
+  await handlers.on("*", (event) => read.push(event.json())).drain();
+  assert.deepEqual(read, [{ id: 2n ** 62n + 1n }]);
+});
+
 test("messages are the same wherever the pipe cuts them", () => {
   const output = Buffer.from('{"kind":"né"}\n{"kind":"call","bytes":4}\n\né\n{"kind":"call","bytes":1}\nx');
   for (let size = 1; size <= output.length; size++) {

@@ -49,7 +49,7 @@ test("the example installs by path from a clean clone, and bills a repeated deli
   waybill("init", "billing.db");
   pay("5990");
   pay("5990");
-  assert.throws(() => pay("1"), /already paid/);
+  assert.throws(() => pay("1"), /EventConflictError: event .paid-17.*event_payload/);
   assert.deepEqual(rows("orders.db", "SELECT * FROM orders"), [[17, 5990]]);
 
   // The copy is the store as a relay finds it after a crash between delivering and recording that.

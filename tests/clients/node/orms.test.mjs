@@ -7,7 +7,6 @@ import { ORMS } from "./orms.mjs";
 import { onEachDatabase, paid } from "./support.mjs";
 
 const NO_TRANSACTION = { name: "WaybillError", code: "no_transaction" };
-const statusesOf = (results) => results.map(({ status, field }) => field ?? status);
 
 /** Its texts look like JSON, a date, a placeholder and the mark of a result. */
 const tempting = (name) => paid({
@@ -23,8 +22,11 @@ async function commitsAndRollsBack(name, db, outbox, handleOf = () => db.handle)
     const on = handleOf();
     assert.deepEqual(await outbox.append(on, event), { status: "inserted" });
     assert.deepEqual(await outbox.append(on, event), { status: "duplicate" });
-    assert.deepEqual(statusesOf(await outbox.appendAll(on, [{ ...event, topic: "" }, next])), ["topic", "inserted"]);
-    assert.equal(await outbox.consumeOnce(on, "billing", event.no), true);
+    const conflict = { code: "conflict", no: event.no, field: "topic" };
+    await assert.rejects(async () => outbox.appendAll(on, [{ ...event, topic: "" }, next]), conflict);
+    for (const origin of ["eu", "us"]) {
+      assert.equal(await outbox.consumeOnce(on, "billing", { no: event.no, origin }), true);
+    }
     assert.equal(await outbox.consumeOnce(on, "billing", event.no), false);
     await end();
   }

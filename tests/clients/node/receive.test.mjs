@@ -34,6 +34,12 @@ test("a header's raw UTF-8 is read from Node's Latin-1", () => {
   assert.equal(receive(headers, body, { secrets })[0].no, "voilà");
 });
 
+test("json() keeps the digits of a 64-bit id, and takes only JSON", () => {
+  const parsed = (json) => receive(signed(), json, { unverified: true })[0].json();
+  assert.deepEqual(parsed('{"id":2007234567890123457,"cents":5}'), { id: 2007234567890123457n, cents: 5 });
+  assert.throws(() => parsed("{2007234567890123457:1}"), SyntaxError);
+});
+
 test("the text of a file is a list of secrets", () => {
   const text = `whsec_${Buffer.alloc(24).toString("base64")}\r\n${secrets}\n`;
   assert.equal(receive(signed(), body, { secrets: text }).length, 1);

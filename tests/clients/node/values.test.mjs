@@ -25,7 +25,7 @@ test("ordinary values are written as JSON.stringify writes them", () => {
     cents = 5;
   }
   const values = [
-    null, false, -0, 1e21, 2 ** 53, 1.5e-7, "", "\0\x1f\x7f\"\\ é\u2028\ue000😀", [], {}, nested(100), new Money(),
+    null, false, -0, 1e21, 2 ** 53 - 1, 1.5e-7, "", "\0\x1f\x7f\"\\ é\u2028\ue000😀", [], {}, nested(100), new Money(),
     { gone: undefined, call() {}, [Symbol()]: 1, kept: null, 'k"\n': 1 }, [undefined, () => 1], new Array(2),
     { at: new Date(0) }, { a: { toJSON: (key) => key }, b: [{ toJSON: (key) => key }] }, Object.create(null),
     [Object(1), Object("a"), Object(true)], JSON.parse('{"__proto__":1,"constructor":2}'),
@@ -39,6 +39,17 @@ test("a bigint keeps its digits, and raw JSON its text", () => {
   const event = stored({ aggregate: ["ORDER", 2n ** 63n - 1n], data });
   assert.equal(event.json, '{"id":9223372036854775807,"part":[1.0, 2]}');
   assert.deepEqual(event.aggregate, ["ORDER", "9223372036854775807"]);
+});
+
+test("an integer that a number would round is read as a bigint, and nothing else is", () => {
+  const data = {
+    ids: [2n ** 53n, 2n ** 53n + 1n, -(2n ** 63n), 10n ** 30n + 1n], safe: [2 ** 53 - 1, 1 - 2 ** 53, 1e21, 0.1 + 0.2],
+    "9007199254740993": '\\", 9007199254740993', ["__proto__"]: 2n ** 60n,
+  };
+  const event = stored({ data, headers: { id: 2n ** 60n + 1n } });
+  assert.deepEqual([event.data, event.headers], [data, { id: 2n ** 60n + 1n }]);
+  assert.equal(stored({ data: 2n ** 60n + 1n }).data, 2n ** 60n + 1n);
+  assert.deepEqual(stored({ data: new RawJson("[9007199254740992.0,\n1000000000000000000e2]") }).data, [2 ** 53, 1e20]);
 });
 
 test("events() returns every member", () => {
@@ -56,13 +67,14 @@ test("what would be stored as something else is refused, and nothing is written"
     event_payload: [
       undefined, () => 1, NaN, [Infinity], new Date(NaN), new Map(), { a: new Set() }, new Uint8Array(1), circle,
       Promise.resolve(), nested(101), nested(99, new RawJson("[[]]")), [new RawJson("1,2")], "\ud800", { "\udc00": 1 },
+      2 ** 53, { id: -(2 ** 63) }, [Object(1e20)], { toJSON: () => 2 ** 60 },
     ].map((data) => ({ data })),
     aggregate_id: [1.5, 2 ** 53, NaN, null, {}, true].map((id) => ({ aggregate: ["ORDER", id] })),
     aggregate_type: [{ aggregate: undefined }, { aggregate: "ab" }],
     event_no: [{ no: 17 }, { no: undefined }],
     id: [0, -1n, 1.5, 2 ** 53, 2n ** 63n, "", " 1", "0x1", "1e3", true, Promise.resolve(1)].map((id) => ({ id })),
     event_version: [{ version: 1.5 }, { version: 2 ** 31 }, { version: "1" }],
-    event_headers: [[], "{}", new Map(), { a: NaN }].map((headers) => ({ headers })),
+    event_headers: [[], "{}", new Map(), { a: NaN }, { a: 2 ** 53 }].map((headers) => ({ headers })),
     next_retry_time: [
       { delayMs: 0, notBefore: new Date() }, { delayMs: NaN }, { delayMs: "5" }, { delayMs: 1e300 },
       { notBefore: "2030-01-01T00:00" }, { notBefore: 2e12 }, { notBefore: new Date(NaN) },
@@ -120,8 +132,9 @@ test("numbers are compared exactly within 64 bits, and otherwise as doubles", ()
   for (const [first, second, isSame] of cases) {
     const db = inMemory();
     outbox.append(db, paid({ data: new RawJson(first) }));
-    const { status } = outbox.append(db, paid({ data: new RawJson(second) }));
-    assert.equal(status, isSame ? "duplicate" : "conflict", `${first} and ${second}`);
+    const repeat = () => outbox.append(db, paid({ data: new RawJson(second) })).status;
+    if (isSame) assert.equal(repeat(), "duplicate", `${first} and ${second}`);
+    else assert.throws(repeat, { code: "conflict", field: "event_payload" }, `${first} and ${second}`);
   }
 });
 

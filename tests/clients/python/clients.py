@@ -103,8 +103,8 @@ class Client:
     async def append_all(self, events, **options):
         return await settled(self.api.Outbox(**options).append_all(self.connection, events))
 
-    async def consume_once(self, consumer, event_no):
-        return await settled(self.api.consume_once(self.connection, consumer, event_no))
+    async def consume_once(self, consumer, event_no, origin=None):
+        return await settled(self.api.consume_once(self.connection, consumer, event_no, origin))
 
     async def create_schema(self, *preset):
         await settled(self.api.create_schema(self.connection, *preset))

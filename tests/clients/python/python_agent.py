@@ -10,7 +10,7 @@ import time
 from datetime import UTC, datetime, timedelta
 
 from clients import client_for, complete
-from waybill import Event, InvalidEventError, RawJSON, RefusedRequestError, receive
+from waybill import Event, EventConflictError, InvalidEventError, RawJSON, RefusedRequestError, receive
 from waybill.testing import deliver
 
 DRIVERS = {"sqlite": ["sqlite3", "django", "sqlalchemy-async"], "mysql": ["pymysql", "django", "sqlalchemy"],
@@ -53,7 +53,7 @@ def generator_of(members):
 
 
 def outcome(members, event, result):
-    return {"result": result.status, "field": result.field, **({} if "event_no" in members else {"event_no": event.no})}
+    return {"result": result.status, **({} if "event_no" in members else {"event_no": event.no})}
 
 
 async def measure(client, what, prefix, count, per_transaction):
@@ -100,7 +100,7 @@ def delivered(op, store, program=None, timeout_ms=None):
 
 
 def listed(events):
-    same = ("aggregate_type", "aggregate_id", "topic", "content_type", "attributes")
+    same = ("origin", "aggregate_type", "aggregate_id", "topic", "content_type", "attributes")
     return {"result": [{"event_no": one.no, "event_type": one.type, "event_source": one.source,
                         "body_base64": base64.b64encode(one.body).decode(),
                         **{name: getattr(one, name) for name in same}} for one in events]}
@@ -157,6 +157,8 @@ def main():
                     reply = complete(runner, client, answer(client, **request))
             except InvalidEventError as error:
                 reply = {"invalid": error.field, "message": str(error)}
+            except EventConflictError as error:
+                reply = {"conflict": error.field, "event_no": error.event_no, "message": str(error)}
             except Exception as error:
                 reply = {"error": f"{type(error).__name__}: {error}"}
             print(json.dumps(reply), flush=True)

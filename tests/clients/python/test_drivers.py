@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import itertools
 import json
+import pickle
 import re
 import sqlite3
 import unittest
@@ -42,12 +43,13 @@ class EveryDriver(unittest.TestCase):
                 self.assertRaises(waybill.NoTransactionError, client.consume_once, "billing", new.no)
                 for end in ("ROLLBACK", "COMMIT"):
                     client.begin()
-                    results = [client.append(one) for one in (new, new, dataclasses.replace(new, topic=""))]
-                    consumed = [client.consume_once("billing", new.no) for _ in range(2)]
+                    results = [client.append(new).status for _ in range(2)]
+                    with self.assertRaisesRegex(waybill.EventConflictError, f"{new.no}.*topic"):
+                        client.append(dataclasses.replace(new, topic=""))
+                    consumed = [client.consume_once("billing", new.no, origin) for origin in ("eu", "eu", "us", None)]
                     client.end(end)
-                    self.assertEqual([(one.status, one.field) for one in results],
-                                     [("inserted", None), ("duplicate", None), ("conflict", "topic")])
-                    self.assertEqual(consumed, [True, False])
+                    self.assertEqual(results, ["inserted", "duplicate"])
+                    self.assertEqual(consumed, [True, False, True, False])
                 self.assertEqual([(one.data, one.not_before) for one in client.stored(new)],
                                  [(new.data, new.not_before)])
 
@@ -145,9 +147,11 @@ class Tables(unittest.TestCase):
     def test_append_all_reports_conflicts_when_the_collation_ignores_case(self):
         client = self.client("mariadb", "ALTER TABLE biz_outbox_event MODIFY event_no VARCHAR(64) NOT NULL "
                                         "COLLATE utf8mb4_general_ci")
-        for numbers, fields in (("aAb", [None, "event_no", None]), ("cB", [None, "event_no"])):
-            results = client.append_all([dataclasses.replace(event(), no=no) for no in numbers])
-            self.assertEqual([one.field for one in results], fields)
+        for numbers, taken in (("aAb", "A"), ("cB", "B")):
+            with self.assertRaises(waybill.EventConflictError) as caught:
+                client.append_all([dataclasses.replace(event(), no=no) for no in numbers])
+            copy = pickle.loads(pickle.dumps(caught.exception))
+            self.assertEqual((copy.event_no, copy.field), (taken, "event_no"))
         self.assertEqual([one.no for one in client.events()], ["a", "b", "c"])
 
     def test_append_all_fails_rather_than_reorder_events_when_the_id_sequence_is_behind(self):
@@ -219,7 +223,18 @@ class Races(unittest.TestCase):
                         self.assertRaises(psycopg.errors.SerializationFailure, self.race, kind, isolation, "COMMIT")
                         continue
                     self.assertEqual(self.race(kind, isolation, "COMMIT"), "duplicate")
-                    self.assertEqual(self.race(kind, isolation, "COMMIT", data=1), "conflict")
+                    self.assertRaises(waybill.EventConflictError, self.race, kind, isolation, "COMMIT", data=1)
+
+    def test_the_inbox_sees_an_origin_that_was_committed_after_its_snapshot(self):
+        for kind in servers().keys() & {"mariadb", "mysql9"}:
+            url, no = database(kind), event().no
+            with self.subTest(kind), Blocking("pymysql", url) as late, Blocking("pymysql", url) as other:
+                late.begin()
+                late.events()
+                other.begin()
+                self.assertTrue(other.consume_once("billing", no, "eu"))
+                other.end("COMMIT")
+                self.assertTrue(late.consume_once("billing", no, "us"))
 
     def test_append_all_detects_duplicates_committed_before_and_after_its_snapshot(self):
         for kind in ("mariadb", "mysql9"):

@@ -27,6 +27,11 @@ class Requests(unittest.TestCase):
         for headers in (pairs, HttpHeaders(environ)):
             self.assertEqual([(one.no, one.data) for one in receive(headers)], [("E1", {"cents": 5990})])
 
+    def test_a_raw_header_is_utf8_or_else_latin1(self):
+        for encoding in ("utf-8", "latin-1"):
+            [event] = receive([*HEADERS.items(), (b"ce-note", "café".encode(encoding))])
+            self.assertEqual(event.attributes["note"], "café")
+
     def test_a_body_that_is_not_bytes_raises_type_error(self):
         for body in (BODY.decode(), {"cents": 5990}):
             self.assertRaisesRegex(TypeError, "bytes", receive, body=body)

@@ -143,7 +143,7 @@ func (w *writer) find(ctx context.Context, name string, rows []*row) ([]*row, er
 		return nil, nil
 	}
 	find, numbers := w.withNumbers(name, rows)
-	stored, err := find.query(ctx, w.tx, colHeaders+1, numbers...)
+	stored, err := find.query(ctx, w.tx, foundCount, numbers...)
 	found := make(map[string]*row, len(stored))
 	for i := len(stored) - 1; i >= 0; i-- {
 		found[stored[i][colNo]] = &stored[i]

@@ -4,21 +4,58 @@ import (
 	"encoding/json"
 	"math/big"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
-// compare tells a duplicate from a conflict. The trace, remark, attempts and due time are no part of the content.
-func compare(given, stored *row) Result {
+const statusCancelled = "4"
+
+// compare tells a repeat from a conflict. The trace, the remark, the attempts and a delay are no part of the content.
+func compare(given, found *row, hasInstant bool) (Status, error) {
 	for i := colNo; i <= colHeaders; i++ {
-		same := given[i] == stored[i]
+		same := given[i] == found[i]
 		if !same && (i == colPayload || i == colHeaders) {
-			same = sameJSON(given[i], stored[i], i == colHeaders)
+			same = sameJSON(given[i], found[i], i == colHeaders)
 		}
 		if !same {
-			return Result{Status: Conflict, Field: columns[i].name}
+			return "", &EventConflictError{given[colNo], columns[i].name}
 		}
 	}
-	return Result{Status: Duplicate}
+	if hasInstant && isAnotherTime(micros(given[colDue]), found) {
+		return "", &EventConflictError{given[colNo], columns[colDue].name}
+	}
+	if found[foundStatus] == statusCancelled {
+		return Cancelled, nil
+	}
+	return Duplicate, nil
+}
+
+// isAnotherTime ignores a time that has passed, because a relay replaces a due time once it has come.
+func isAnotherTime(given int64, found *row) bool {
+	if found[foundPassed] != "" && given <= micros(found[foundPassed]) {
+		return false
+	}
+	const second = 1_000_000
+	distance := given - micros(found[foundDue])
+	return found[foundDue] == "" || distance >= second || distance <= -second
+}
+
+// asFound returns a row of this call as the statement find would. The clock has been read if any row has a due time.
+func (r *row) asFound(store clock) *row {
+	found := *r
+	found[foundStatus], found[foundDue], found[foundPassed] = "0", r[colDue], ""
+	if store.zone != nil {
+		if now := store.due(&Event{}); r[colDue] == "" || micros(r[colDue]) <= micros(now) {
+			found[foundPassed] = now
+		}
+	}
+	return &found
+}
+
+// micros reads a time of the statements, which only NULL keeps from being an integer.
+func micros(text string) int64 {
+	value, _ := strconv.ParseInt(text, 10, 64)
+	return value
 }
 
 func sameJSON(a, b string, areHeaders bool) bool {

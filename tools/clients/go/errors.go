@@ -33,9 +33,11 @@ type InvalidEventError struct {
 	cause error
 }
 
-func (e *InvalidEventError) Error() string {
-	// The number may be what is wrong, so it is cut and kept to one line.
-	number := []rune(e.EventNo)
+func (e *InvalidEventError) Error() string { return aboutEvent(e.EventNo) + e.Reason }
+
+// aboutEvent begins a message. The number may be what is wrong, so it is cut and kept to one line.
+func aboutEvent(eventNo string) string {
+	number := []rune(eventNo)
 	if len(number) > 64 {
 		number = append(number[:64], '.', '.', '.')
 	}
@@ -44,7 +46,7 @@ func (e *InvalidEventError) Error() string {
 			number[i] = '\ufffd'
 		}
 	}
-	return fmt.Sprintf("event '%s': %s", string(number), e.Reason)
+	return "event '" + string(number) + "': "
 }
 
 // Unwrap returns the error of the encoder or the database that led to the refusal, if one did.
@@ -62,6 +64,18 @@ func (e *InvalidEventError) because(cause error) *InvalidEventError {
 func (e *InvalidEventError) of(eventNo string) error {
 	e.EventNo = eventNo
 	return e
+}
+
+// EventConflictError says that an event was not written, because another one has its number. The transaction is still
+// usable, and holds the other events of the call.
+type EventConflictError struct {
+	EventNo string
+	// Field is the first column in which the two events differ, such as "event_payload".
+	Field string
+}
+
+func (e *EventConflictError) Error() string {
+	return aboutEvent(e.EventNo) + "its number is taken by an event with another " + e.Field
 }
 
 type noTablesError struct{ cause error }

@@ -61,15 +61,13 @@ const (
 	Inserted Status = "inserted"
 	// Duplicate means that the number exists with the same content, as it does when a request is repeated.
 	Duplicate Status = "duplicate"
-	// Conflict means that the number exists with other content. The stored event is unchanged.
-	Conflict Status = "conflict"
+	// Cancelled means that the number exists with the same content, but that event was cancelled, and stays so.
+	Cancelled Status = "cancelled"
 )
 
 // Result tells what [Outbox.Append] did.
 type Result struct {
 	Status Status
-	// Field is the first column that differs, such as "event_payload". It is empty unless Status is [Conflict].
-	Field string
 	// No is the number that NewNo of the [Options] made. It is empty if the event had its own.
 	No string
 }

@@ -56,8 +56,8 @@ type HandlerEvent struct {
 	attributes []byte
 }
 
-// Decode parses the body as JSON, like [json.Unmarshal].
-func (e HandlerEvent) Decode(target any) error { return json.Unmarshal(e.Body, target) }
+// Decode parses the body as [ReceivedEvent.Decode] does.
+func (e HandlerEvent) Decode(target any) error { return decode(e.Body, target) }
 
 // Attributes returns the CloudEvent's attributes as text, such as "time", "eventversion" and the event's headers.
 // Each call parses them, which spares that cost to the handlers that need none.

@@ -76,12 +76,12 @@ func (o *Outbox) Prepare(ctx context.Context, db *sql.DB) (*Outbox, error) {
 	return &result, nil
 }
 
-// Append writes the event in the transaction tx, which it neither commits nor rolls back. A [Duplicate] or a [Conflict]
-// is no error, and leaves the transaction usable.
+// Append writes the event in the transaction tx, which it neither commits nor rolls back. A repeat of a stored event is
+// no error. If another event has the number, it returns an [*EventConflictError], and the transaction is still usable.
 //
-// It returns an [*InvalidEventError] for an event that it refuses, [ErrNoTransaction], [ErrUnsupportedTransaction],
-// [ErrNoTables] or [ErrCharacterSet]. Other errors of the driver, such as a deadlock or an id that another event has,
-// are returned unchanged.
+// It also returns an [*InvalidEventError] for an event that it refuses, [ErrNoTransaction],
+// [ErrUnsupportedTransaction], [ErrNoTables] or [ErrCharacterSet]. Other errors of the driver, such as a deadlock or an
+// id that another event has, are returned unchanged.
 func (o *Outbox) Append(ctx context.Context, tx Executor, event Event) (Result, error) {
 	results, err := o.AppendAll(ctx, tx, []Event{event})
 	if err != nil {
@@ -93,7 +93,8 @@ func (o *Outbox) Append(ctx context.Context, tx Executor, event Event) (Result, 
 // AppendAll appends the events in their order, and answers for each as [Outbox.Append] would. It writes up to 1,000
 // events or 1 MiB with one INSERT.
 //
-// It validates all events before it writes any. After an error from the database, roll back: a part may be written.
+// It validates all events before it writes any, and returns the first conflict when all other events are written.
+// After an error from the database, roll back: a part may be written.
 func (o *Outbox) AppendAll(ctx context.Context, tx Executor, events []Event) ([]Result, error) {
 	rows := make([]row, len(events))
 	for i := range events {
@@ -107,7 +108,8 @@ func (o *Outbox) AppendAll(ctx context.Context, tx Executor, events []Event) ([]
 	if err := checkQuerier(tx); err != nil {
 		return nil, err
 	}
-	if err := o.complete(ctx, tx, events, rows); err != nil {
+	store, err := o.complete(ctx, tx, events, rows)
+	if err != nil {
 		return nil, err
 	}
 	w := writer{o, tx, make(map[string]*row, len(rows))}
@@ -116,9 +118,14 @@ func (o *Outbox) AppendAll(ctx context.Context, tx Executor, events []Event) ([]
 	}
 	results := make([]Result, len(rows))
 	for i := range rows {
-		results[i].Status = Inserted
-		if holder := w.holders[rows[i][colNo]]; holder != &rows[i] {
-			results[i] = compare(&rows[i], holder)
+		if holder := w.holders[rows[i][colNo]]; holder == &rows[i] {
+			results[i].Status = Inserted
+			// Later events of the list are compared with what the table now holds.
+			if len(w.holders) < len(rows) {
+				w.holders[rows[i][colNo]] = holder.asFound(store)
+			}
+		} else if results[i].Status, err = compare(&rows[i], holder, !events[i].NotBefore.IsZero()); err != nil {
+			return nil, err
 		}
 		if events[i].No == "" {
 			results[i].No = rows[i][colNo]
@@ -127,34 +134,34 @@ func (o *Outbox) AppendAll(ctx context.Context, tx Executor, events []Event) ([]
 	return results, nil
 }
 
-// complete adds to valid rows what depends on the moment of writing: ids, the trace and due times.
-func (o *Outbox) complete(ctx context.Context, tx Executor, events []Event, rows []row) (err error) {
+// complete adds to valid rows what depends on the moment of writing: ids, the trace and due times. It returns the
+// clock if it has read it.
+func (o *Outbox) complete(ctx context.Context, tx Executor, events []Event, rows []row) (store clock, err error) {
 	for i := range rows {
 		if !rows[i].hasID() && o.options.NewID != nil {
 			if fault := rows[i].setID(o.options.NewID()); fault != nil {
-				return fault.of(rows[i][colNo])
+				return store, fault.of(rows[i][colNo])
 			}
 		}
 		if o.options.Trace != nil {
 			rows[i].addTrace(ctx, o.options.Trace)
 		}
 	}
-	var store clock
 	for i := range events {
 		if events[i].Delay == 0 && events[i].NotBefore.IsZero() {
 			continue
 		}
 		if store.zone == nil {
 			if store, err = o.readClock(ctx, tx); err != nil {
-				return err
+				return store, err
 			}
 		}
 		rows[i][colDue] = store.due(&events[i])
 	}
 	if o.dialect.isMySQL() {
-		return o.warnOfRounding(ctx, tx, rows)
+		err = o.warnOfRounding(ctx, tx, rows)
 	}
-	return nil
+	return store, err
 }
 
 // Events lists the outbox table, by id and without the archive. It is meant for tests, as it reads every row.

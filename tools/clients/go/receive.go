@@ -27,8 +27,10 @@ type ReceiveOptions struct {
 
 // ReceivedEvent is an event as [Receive] reads it. An attribute that is absent gives an empty string.
 type ReceivedEvent struct {
-	// No is the number for [Inbox.ConsumeOnce]. The signature covers it in every mode.
-	No                                string
+	// No is the event's number. The signature covers it in every mode.
+	No string
+	// Origin names the store that sent it, within which the number is unique. It is empty if that is unknown.
+	Origin                            string
 	Type, Source                      string
 	AggregateType, AggregateID, Topic string
 	// ContentType is the media type of Body, with its parameters.
@@ -40,8 +42,9 @@ type ReceivedEvent struct {
 	Attributes map[string]string
 }
 
-// Decode parses the body as JSON, like [json.Unmarshal].
-func (e ReceivedEvent) Decode(target any) error { return json.Unmarshal(e.Body, target) }
+// Decode parses the body as JSON, like [json.Unmarshal]. But where the target has no type for a number, as in a
+// map[string]any, an integer that a float64 would round becomes a [json.Number].
+func (e ReceivedEvent) Decode(target any) error { return decode(e.Body, target) }
 
 // Receive verifies a request as Standard Webhooks describes, and returns its CloudEvents: one in binary and structured
 // mode, any number in batch mode. Pass the request's http.Header, and its body exactly as it came.
@@ -54,13 +57,27 @@ func Receive(header map[string][]string, body []byte, options ReceiveOptions) ([
 			headers[strings.ToLower(name)] = strings.TrimSpace(values[0])
 		}
 	}
-	signedID := ""
+	signedID, origin := "", validOrigin.FindString(headers["waybill-origin"])
 	if !options.Unverified {
-		if err := verify(headers, body, options); err != nil {
+		keys, err := readKeys(options.Secrets)
+		if err == nil {
+			err = keys.verify(headers, body, options)
+		}
+		if err != nil {
 			return nil, err
 		}
-		signedID = headers["webhook-id"]
+		if signedID = headers["webhook-id"]; !keys.signedOrigin(origin, headers) {
+			origin = ""
+		}
 	}
+	events, err := eventsOf(headers, body, signedID)
+	for i := range events {
+		events[i].Origin = origin
+	}
+	return events, err
+}
+
+func eventsOf(headers map[string]string, body []byte, signedID string) ([]ReceivedEvent, error) {
 	var objects []map[string]json.RawMessage
 	switch mode := mediaType(headers["content-type"]); {
 	case mode == "application/cloudevents+json":
@@ -95,17 +112,19 @@ func fromHeaders(headers map[string]string, body []byte, signedID string) (event
 	attributes := map[string]string{}
 	for name, value := range headers {
 		if strings.HasPrefix(name, "ce-") {
-			if attributes[name[len("ce-"):]], err = headerValue(value); err != nil {
-				return event, err
-			}
+			attributes[name[len("ce-"):]] = headerValue(value)
 		}
 	}
-	contentType := orElse(headers["content-type"], orElse(attributes["datacontenttype"], "application/json"))
+	contentType := orElse(headers["content-type"], attributes["datacontenttype"])
+	if contentType == "" && utf8.Valid(body) && json.Valid(body) {
+		contentType = "application/json"
+	}
+	contentType = orElse(contentType, "application/octet-stream")
 	if event, err = newReceived(attributes, contentType, body); err != nil || signedID == "" {
 		return event, err
 	}
 	// The signature does not cover ce-id, so a request that is sent again could carry any.
-	if event.No, err = headerValue(signedID); err == nil && !fitsInbox(event.No) {
+	if event.No = headerValue(signedID); !fitsInbox(event.No) {
 		err = malformed("webhook-id is too long for an event number; a batch needs its own Content-Type")
 	}
 	return event, err
@@ -113,16 +132,23 @@ func fromHeaders(headers map[string]string, body []byte, signedID string) (event
 
 var quotedPair = regexp.MustCompile(`\\(.)`)
 
-// headerValue undoes the escapes of CloudEvents' HTTP binding (3.1.3.2).
-func headerValue(value string) (string, error) {
+// headerValue undoes the escapes of CloudEvents' HTTP binding (3.1.3.2), which several of its SDKs do not apply.
+func headerValue(whole string) string {
+	if !utf8.ValidString(whole) {
+		latin1 := make([]rune, len(whole))
+		for i := range latin1 {
+			latin1[i] = rune(whole[i])
+		}
+		whole = string(latin1)
+	}
+	value := whole
 	if last := len(value) - 1; last > 0 && value[0] == '"' && value[last] == '"' {
 		value = quotedPair.ReplaceAllString(value[1:last], "$1")
 	}
-	value, err := url.PathUnescape(value)
-	if err != nil || !utf8.ValidString(value) {
-		return "", malformed("a ce- header or webhook-id is not percent-encoded UTF-8")
+	if decoded, err := url.PathUnescape(value); err == nil && utf8.ValidString(decoded) {
+		return decoded
 	}
-	return value, nil
+	return whole
 }
 
 func fromObject(members map[string]json.RawMessage) (ReceivedEvent, error) {

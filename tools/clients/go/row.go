@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// The positions of the columns in the statements. Find ends with colHeaders, insert with colDue, and events has all.
+// The positions of the columns in the statements. Insert ends with colDue, and events has all.
 const (
 	colNo = iota
 	colAggregateType
@@ -28,6 +28,14 @@ const (
 	colDue
 	colID
 	columnCount
+)
+
+// In a row that was found, these follow colHeaders. The statement standing in sql/clients explains them.
+const (
+	foundStatus = colHeaders + 1 + iota
+	foundDue
+	foundPassed
+	foundCount
 )
 
 // columns holds each column's name. For plain text it adds the limit in characters, and whether it may be empty.

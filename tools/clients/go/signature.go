@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -53,16 +54,12 @@ const (
 )
 
 // verify takes headers with names in lower case.
-func verify(headers map[string]string, body []byte, options ReceiveOptions) error {
-	keys, err := readKeys(options.Secrets)
-	if err != nil {
-		return err
-	}
+func (k keyring) verify(headers map[string]string, body []byte, options ReceiveOptions) error {
 	id, timestamp, signatures := headers["webhook-id"], headers["webhook-timestamp"], headers["webhook-signature"]
 	if id == "" || timestamp == "" || signatures == "" {
 		return &RefusedError{Unsigned, "the request lacks webhook-id, webhook-timestamp or webhook-signature"}
 	}
-	if !keys.signed(append([]byte(id+"."+timestamp+"."), body...), strings.Fields(signatures)) {
+	if !k.signed(append([]byte(id+"."+timestamp+"."), body...), strings.Fields(signatures)) {
 		return &RefusedError{BadSignature, "no signature matches; check the secrets, and pass the body as it came"}
 	}
 	now, tolerance := time.Now, 5*time.Minute
@@ -77,6 +74,14 @@ func verify(headers map[string]string, body []byte, options ReceiveOptions) erro
 		return &RefusedError{BadTime, fmt.Sprintf("webhook-timestamp is not within %v of the clock", tolerance)}
 	}
 	return nil
+}
+
+var validOrigin = regexp.MustCompile(`^[A-Za-z0-9._:/@-]{1,64}$`)
+
+// signedOrigin reports whether the origin of a verified request is signed. Covering the request's signature keeps an
+// origin from being moved to another request.
+func (k keyring) signedOrigin(origin string, headers map[string]string) bool {
+	return k.signed([]byte(origin+" "+headers["webhook-signature"]), strings.Fields(headers["waybill-origin-signature"]))
 }
 
 type keyring struct{ shared, public [][]byte }

@@ -18,7 +18,7 @@ import (
 
 type request struct {
 	Op, Driver, URL, Consumer, What, Prefix string
-	Preset                                  string
+	Preset, Origin                          string
 	EventNo                                 string `json:"event_no"`
 	Event                                   event
 	Events                                  []event
@@ -58,6 +58,8 @@ func main() {
 		var invalid *waybill.InvalidEventError
 		if errors.As(err, &invalid) {
 			reply = answer{"invalid": invalid.Field, "message": err.Error()}
+		} else if conflict := new(waybill.EventConflictError); errors.As(err, &conflict) {
+			reply = answer{"conflict": conflict.Field, "event_no": conflict.EventNo, "message": err.Error()}
 		} else if err != nil {
 			reply = answer{"error": err.Error()}
 		}
@@ -94,7 +96,8 @@ func (a *agent) handle(r *request) (answer, error) {
 	case "append_all":
 		return a.append(r, r.Events)
 	case "consume_once":
-		isNew, err := a.inbox.ConsumeOnce(ctx, a.executor(), broken(r.Consumer), broken(r.EventNo))
+		event := waybill.ReceivedEvent{No: broken(r.EventNo), Origin: r.Origin}
+		isNew, err := a.inbox.ConsumeEventOnce(ctx, a.executor(), broken(r.Consumer), event)
 		return answer{"result": isNew}, err
 	case "events":
 		return a.events()
@@ -138,7 +141,7 @@ func (a *agent) append(r *request, events []event) (answer, error) {
 }
 
 func answerOf(r waybill.Result) answer {
-	return answer{"result": r.Status, "field": r.Field, "event_no": r.No}
+	return answer{"result": r.Status, "event_no": r.No}
 }
 
 func (a *agent) connect(driver, url string) (err error) {

@@ -49,7 +49,7 @@ func list(events []waybill.ReceivedEvent) answer {
 		listed = append(listed, answer{
 			"event_no": e.No, "event_type": e.Type, "event_source": e.Source, "aggregate_type": e.AggregateType,
 			"aggregate_id": e.AggregateID, "topic": e.Topic, "content_type": e.ContentType,
-			"body_base64": append([]byte{}, e.Body...), "attributes": e.Attributes,
+			"body_base64": append([]byte{}, e.Body...), "attributes": e.Attributes, "origin": e.Origin,
 		})
 	}
 	return answer{"result": listed}

@@ -21,9 +21,6 @@ func pay(ctx context.Context, tx *sql.Tx, order string) {
 		No: "paid-" + order, AggregateType: "ORDER", AggregateID: order, Type: "ORDER_PAID",
 		Topic: "order.paid", Payload: map[string]int{"cents": 5990},
 	}))
-	if result.Status == waybill.Conflict {
-		log.Fatalf("order %s was paid with another %s", order, result.Field)
-	}
 	fmt.Println(result.Status)
 }
 

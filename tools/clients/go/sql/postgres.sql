@@ -208,11 +208,13 @@ DO $create$
             ON CONFLICT DO NOTHING;
             IF FOUND THEN RETURN 'inserted'; END IF;
             SELECT o.aggregate_type, o.aggregate_id, o.event_type, o.event_version, o.event_source,
-                o.publish_channel, o.topic, o.routing_key, o.event_payload::text, o.event_headers::text
+                o.publish_channel, o.topic, o.routing_key, o.event_payload::text, o.event_headers::text,
+                o.publish_status, o.version, o.next_retry_time, o.update_time
             FROM @events AS o WHERE o.event_no = event_no
             UNION ALL
             SELECT a.aggregate_type, a.aggregate_id, a.event_type, a.event_version, a.event_source,
-                a.publish_channel, a.topic, a.routing_key, a.event_payload::text, a.event_headers::text
+                a.publish_channel, a.topic, a.routing_key, a.event_payload::text, a.event_headers::text,
+                a.publish_status, a.version, a.next_retry_time, a.update_time
             FROM @archive AS a WHERE a.event_no = event_no
             LIMIT 1 INTO e;
             EXIT WHEN FOUND;
@@ -221,18 +223,22 @@ DO $create$
                 'event_no is visible. A unique index or a trigger of yours refuses it, row-level security hides '
                 'the other event, or the sequence is behind the ids', HINT = 'A plain INSERT names the index.';
         END LOOP;
-        IF (e.aggregate_type, e.aggregate_id, e.event_type, e.event_version, e.event_source, e.publish_channel, e.topic,
-            e.routing_key) IS DISTINCT FROM (aggregate_type, aggregate_id, event_type, event_version, event_source,
-            publish_channel, topic, routing_key) THEN RETURN 'conflict'; END IF;
         BEGIN
-            IF (e.event_payload = event_payload::text OR e.event_payload::jsonb = event_payload::jsonb)
+            IF (e.aggregate_type, e.aggregate_id, e.event_type, e.event_version, e.event_source, e.publish_channel,
+                e.topic, e.routing_key) IS NOT DISTINCT FROM (aggregate_type, aggregate_id, event_type, event_version,
+                event_source, publish_channel, topic, routing_key)
+               AND (e.event_payload = event_payload::text OR e.event_payload::jsonb = event_payload::jsonb)
                AND (e.event_headers IS NOT DISTINCT FROM event_headers::text
                     OR COALESCE(e.event_headers::jsonb, jsonb_build_object()) - tracing
                        = COALESCE(event_headers::jsonb, jsonb_build_object()) - tracing)
-            THEN RETURN 'duplicate'; END IF;
+               AND (next_retry_time IS NULL OR abs(extract(epoch FROM next_retry_time - e.next_retry_time)) < 1
+                    OR (next_retry_time <= e.update_time
+                        AND (e.publish_status = 0 AND e.version = 0 AND e.next_retry_time > e.update_time) IS NOT TRUE))
+            THEN RETURN CASE e.publish_status WHEN 4 THEN 'cancelled' ELSE 'duplicate' END; END IF;
         EXCEPTION WHEN data_exception THEN NULL;
         END;
-        RETURN 'conflict';
+        RAISE unique_violation USING MESSAGE = format('waybill_append: event %L was not stored, because the event '
+            'that has this number differs in its content or its due time', event_no);
     END $$
     $function$, '@definer', COALESCE(definer, '')), '@archive', archive), '@events', events);
 END $create$;

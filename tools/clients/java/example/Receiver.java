@@ -29,7 +29,7 @@ public class Receiver {
             for (var event : receiver.receive(request.getRequestHeaders(), request.getRequestBody().readAllBytes())) {
                 Object[] row = {event.eventNo(), event.eventType(), event.body()};
                 for (int at = 0; at < row.length; at++) insert.setObject(at + 1, row[at]);
-                if (Inbox.consumeOnce(db, "billing", event.eventNo())) insert.executeUpdate();
+                if (Inbox.consumeOnce(db, "billing", event)) insert.executeUpdate();
             }
             db.commit();
             return 204;

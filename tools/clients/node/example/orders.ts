@@ -28,14 +28,13 @@ function inTransaction(file: string, work: (db: Database.Database) => void): voi
 function pay(db: Database.Database, order: number, cents: number): void {
   db.exec("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, cents INTEGER NOT NULL)");
   db.prepare("REPLACE INTO orders (id, cents) VALUES (?, ?)").run(order, cents);
-  const result = outbox.append(db, {
+  // If the order was already paid with another amount, this throws, which rolls the order back too.
+  outbox.append(db, {
     no: `paid-${order}`,
     aggregate: ["ORDER", order],
     type: "ORDER_PAID",
     data: { order, cents },
   });
-  // Throwing rolls the order back too.
-  if (result.status === "conflict") throw new Error(`order ${order} was already paid with another amount`);
 }
 
 function bill(db: Database.Database, event: OrderPaid): void {

@@ -12,8 +12,9 @@ const db = new Database("billing.db");
 configureSqlite(db);
 
 const store = db.transaction((events: ReceivedEvent[]) => {
-  for (const { no, type, body } of events) {
-    if (outbox.consumeOnce(db, "billing", no)) db.prepare("INSERT INTO received VALUES (?, ?, ?)").run(no, type, body);
+  for (const event of events) {
+    if (!outbox.consumeOnce(db, "billing", event)) continue;
+    db.prepare("INSERT INTO received VALUES (?, ?, ?)").run(event.no, event.type, event.body);
   }
 });
 

@@ -1,7 +1,11 @@
 // The steps of `append`, as tools/clients/README.md lists them.
-import { difference, losesDigits } from "./compare";
-import { aboutEvent, driverError, InvalidEventError, noTransaction, ofEvent, WaybillError } from "./errors";
-import { type AppendResult, type Content, type EventDraft, type NewEvent, newEvent, type Row } from "./event";
+import { difference, isAnotherTime, losesDigits } from "./compare";
+import {
+  aboutEvent, driverError, EventConflictError, InvalidEventError, noTransaction, ofEvent, WaybillError,
+} from "./errors";
+import {
+  type AppendResult, type Content, type EventDraft, type Holder, type NewEvent, newEvent, type Row,
+} from "./event";
 import { depthOf } from "./json";
 import { aboutNumbers, type Dialect, fixed, insertList, insertOne, type Name } from "./sql";
 import { clock, IN_TRANSACTION, type Steps } from "./steps";
@@ -12,12 +16,13 @@ const MYSQL_DUPLICATE_KEY = "1062";
 const MYSQL_INVALID_JSON = "3140";
 const MYSQL_JSON_TOO_DEEP = "3157";
 const MARIADB_CHECK_FAILED = "4025";
+const STATUS_CANCELLED = "4";
 const MAX_ROUNDS = 5;
 const BATCH_ROWS = 1000;
 const BATCH_CHARACTERS = 2 ** 20;
 
 /** For each number that is taken by an earlier event, that event's row. */
-type Holders = Map<string, Content>;
+type Holders = Map<string, Holder>;
 
 export function* appendAll(dialect: Dialect, list: Iterable<EventDraft>, settings: Settings): Steps<AppendResult[]> {
   const drafts = [...list];
@@ -35,13 +40,29 @@ export function* appendAll(dialect: Dialect, list: Iterable<EventDraft>, setting
   const holders: Holders = new Map();
   for (const batch of batchesOf(firsts.values())) yield* write(dialect, batch, holders);
   return rows.map((row, place) => {
-    const holder = holders.get(row.event_no) ?? (firsts.get(row.event_no) as Row);
-    const field = holder === row ? undefined : difference(row, holder);
-    const status = holder === row ? "inserted" : "duplicate";
-    const result: AppendResult = field ? { status: "conflict", field } : { status };
-    if (!("no" in (drafts[place] as EventDraft))) result.no = row.event_no;
-    return result;
+    const draft = drafts[place] as EventDraft;
+    const first = firsts.get(row.event_no) as Row;
+    const holder = holders.get(row.event_no) ?? (first === row ? undefined : asFound(first, time));
+    const status = holder ? repetition(row, holder, draft.notBefore != null) : "inserted";
+    return "no" in draft ? { status } : { status, no: row.event_no };
   });
+}
+
+/** Returns a row of this call as the statement `find` would. */
+function asFound(written: Row, time: Clock | undefined): Holder {
+  const due = written.next_retry_time;
+  const now = time ? toStoredTime(0, time) : null;
+  const isWaiting = due !== null && now !== null && BigInt(due) > BigInt(now);
+  return { ...written, status: "0", due, passed: isWaiting ? null : now };
+}
+
+function repetition(row: Row, holder: Holder, hasInstant: boolean): AppendResult["status"] {
+  const field = difference(row, holder);
+  if (field) throw new EventConflictError(row.event_no, field);
+  if (hasInstant && isAnotherTime(row.next_retry_time as string, holder)) {
+    throw new EventConflictError(row.event_no, "next_retry_time");
+  }
+  return holder.status === STATUS_CANCELLED ? "cancelled" : "duplicate";
 }
 
 /** Adds what must wait until all events are valid: the due time and the generator's id. */
@@ -120,7 +141,7 @@ function* look(rows: Row[]): Steps<boolean> {
 
 /** Notes the holders that a statement finds, and returns the events that have none. */
 function* find(dialect: Dialect, name: Name, rows: Row[], holders: Holders): Steps<Row[]> {
-  const stored = ((yield aboutNumbers(dialect, name, rows)) as Content[]).reverse();
+  const stored = ((yield aboutNumbers(dialect, name, rows)) as Holder[]).reverse();
   // A table that Waybill did not create may ignore case, and answer with another spelling.
   const found = new Map(stored.map((one) => [(rows.length === 1 ? (rows[0] as Row) : one).event_no, one]));
   return rows.filter(({ event_no: no }) => {

@@ -1,5 +1,5 @@
 // Tells a duplicate from a conflict, as content_difference() does in C++.
-import type { Content } from "./event";
+import type { Content, Holder } from "./event";
 import { numbersOf } from "./json";
 
 const TEXT_COLUMNS = [
@@ -14,6 +14,13 @@ export function difference(a: Content, b: Content): string | undefined {
   if (!sameJson(a.event_payload, b.event_payload, parseExactly)) return "event_payload";
   if (!sameJson(a.event_headers ?? "{}", b.event_headers ?? "{}", lastingHeaders)) return "event_headers";
   return undefined;
+}
+
+/** A relay replaces a due time once it has come, so a time that has passed says nothing about the event. */
+export function isAnotherTime(stored: string, { due, passed }: Holder): boolean {
+  const given = BigInt(stored);
+  if (passed !== null && given <= BigInt(passed)) return false;
+  return due === null || Math.abs(Number(given - BigInt(due))) >= 1_000_000;
 }
 
 function sameJson(a: string, b: string, parse: (json: string) => unknown): boolean {

@@ -1,4 +1,5 @@
-export type WaybillErrorCode = "invalid" | "no_transaction" | "no_tables" | "character_set" | "busy" | "relay";
+export type WaybillErrorCode =
+  "invalid" | "conflict" | "no_transaction" | "no_tables" | "character_set" | "busy" | "relay";
 
 /** An error of this package. Other errors, such as a deadlock, reach the caller as the driver threw them. */
 export class WaybillError extends Error {
@@ -15,6 +16,18 @@ export class InvalidEventError extends WaybillError {
 
   constructor(readonly field: string, message: string, options?: { cause: unknown }) {
     super("invalid", message, options);
+  }
+}
+
+/**
+ * An event was not written, because another one has its number `no`. `field` is the first column in which they differ.
+ * The transaction is still usable, and holds the other events of the call.
+ */
+export class EventConflictError extends WaybillError {
+  override name = "EventConflictError";
+
+  constructor(readonly no: string, readonly field: string) {
+    super("conflict", `${aboutEvent(no)}its number is taken by an event with another ${field}`);
   }
 }
 

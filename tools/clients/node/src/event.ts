@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { RawJson } from "./json";
+import { parseJson, type RawJson } from "./json";
 
 /** A row's id, from 1 to 2^63 - 1: a bigint, its decimal digits, or a safe integer. */
 export type EventId = bigint | string | number;
@@ -50,19 +50,26 @@ export function newEvent(draft: EventDraft): NewEvent {
   return { ...draft, no: `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}` };
 }
 
-/**
- * After `duplicate` and `conflict` the stored event is unchanged. `field` is the first column that differs, and `no`
- * the number that was made for an event without one.
- */
-export type AppendResult = { status: "inserted" | "duplicate"; no?: string } |
-  { status: "conflict"; field: string; no?: string };
+export interface AppendResult {
+  /** After `duplicate` the stored event is unchanged. `cancelled` is a duplicate of an event that stays cancelled. */
+  status: "inserted" | "duplicate" | "cancelled";
+  /** The number that was made for an event without one. */
+  no?: string;
+}
+
+/** What the inbox knows an event by. A received event has both members. */
+export interface EventIdentity {
+  no: string;
+  /** The store within which the number is unique. Without it, the number stands for its events in all stores. */
+  origin?: string | null | undefined;
+}
 
 /** An event as the outbox table holds it. */
 export interface StoredEvent {
   no: string;
   aggregate: [type: string, id: string];
   type: string;
-  /** The payload after JSON.parse, which rounds large integers. */
+  /** The parsed payload, with a bigint for each integer that is not safe. */
   data: unknown;
   /** The payload's text. */
   json: string;
@@ -93,6 +100,13 @@ export interface Content {
   event_headers: string | null;
 }
 
+/** What a repeat needs beside the content. The statement `standing` explains the times. */
+export interface Holder extends Content {
+  status: string;
+  due: string | null;
+  passed: string | null;
+}
+
 export interface Row extends Content {
   trace_id: string | null;
   remark: string | null;
@@ -106,14 +120,14 @@ export function storedEvent(row: Row, notBefore: Date | null): StoredEvent {
     no: row.event_no,
     aggregate: [row.aggregate_type, row.aggregate_id],
     type: row.event_type,
-    data: JSON.parse(row.event_payload),
+    data: parseJson(row.event_payload),
     json: row.event_payload,
     source: row.event_source,
     channel: row.publish_channel,
     topic: row.topic,
     routingKey: row.routing_key,
     version: Number(row.event_version),
-    headers: JSON.parse(row.event_headers ?? "{}") as Record<string, unknown>,
+    headers: parseJson(row.event_headers ?? "{}") as Record<string, unknown>,
     traceId: row.trace_id,
     remark: row.remark,
     maxAttempts: Number(row.max_retry_count),

@@ -1,6 +1,8 @@
 export type { MysqlConnection, PostgresClient, Query, SqliteDatabase } from "./drivers";
-export { InvalidEventError, type Refusal, RefusedRequestError, WaybillError, type WaybillErrorCode } from "./errors";
-export { type AppendResult, type EventDraft, type EventId, type NewEvent, newEvent, type StoredEvent } from "./event";
+export { EventConflictError, InvalidEventError, RefusedRequestError, WaybillError } from "./errors";
+export type { Refusal, WaybillErrorCode } from "./errors";
+export { newEvent } from "./event";
+export type { AppendResult, EventDraft, EventId, EventIdentity, NewEvent, StoredEvent } from "./event";
 export { RawJson } from "./json";
 export type { Adapter } from "./link";
 export { viaDrizzle, viaKnex, viaKysely, viaPostgresJs, viaPrisma, viaSequelize, viaTypeOrm } from "./orms";

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { refuse } from "./errors";
 
 const MAX_DEPTH = 100;
@@ -58,6 +59,21 @@ export function numbersOf(json: string): string[] {
   return outside.match(/-?\d[\d.eE+-]*/g) ?? [];
 }
 
+/** Works like JSON.parse, but returns a bigint for each integer that a number would round. */
+export function parseJson(json: string): unknown {
+  const value: unknown = JSON.parse(json);
+  if (!/(?:^|[\s,:[-])\d{16}/.test(json)) return value;
+  // Before Node 21 a reviver gets no source text, so the digits travel in a string that no payload can have.
+  const mark = randomUUID();
+  let inString = false;
+  const marked = json.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') inString = !inString;
+    return !inString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token;
+  });
+  return marked.length === json.length ? value : JSON.parse(marked, (_, member: unknown) =>
+    (typeof member === "string" && member.startsWith(mark) ? BigInt(member.slice(mark.length)) : member));
+}
+
 /** Refuses text that is not JSON, or that is too deep when it stands within `level` brackets. */
 export function checkJson(column: JsonColumn, text: string, level = 0): string {
   if (LONE_SURROGATE.test(text)) refuseJson(column, "it is not valid UTF-8");
@@ -87,7 +103,7 @@ function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
 
 /**
  * Works like JSON.stringify, but writes a bigint's digits and a RawJson's text, and refuses what JSON.stringify
- * would silently turn into `null` or `{}`.
+ * would silently turn into `null` or `{}`, or write as an integer that has lost digits.
  */
 export function serialise(column: JsonColumn, value: unknown): string | undefined {
   // JSON.stringify is faster, but escapes half a surrogate pair instead of refusing it.
@@ -95,10 +111,13 @@ export function serialise(column: JsonColumn, value: unknown): string | undefine
   return text === undefined || text.includes("\\ud") ? serialiseValue(column, value, 0, "") : text;
 }
 
+/** From 1e21 on, a number is written with an exponent, so that nobody takes it for an exact integer. */
+const isRoundedInteger = (value: number) => Math.abs(value) > Number.MAX_SAFE_INTEGER && Math.abs(value) < 1e21;
+
 /** Tells whether a value is made only of what JSON itself has. */
 function isPlain(value: unknown, level: number): boolean {
   if (value === null || typeof value === "string" || typeof value === "boolean") return true;
-  if (typeof value !== "object") return Number.isFinite(value);
+  if (typeof value !== "object") return Number.isFinite(value) && !isRoundedInteger(value as number);
   if (level === MAX_DEPTH || "toJSON" in value) return false;
   if (Array.isArray(value)) return value.every((element) => isPlain(element, level + 1));
   if (Object.getPrototypeOf(value) !== Object.prototype) return false;
@@ -115,6 +134,9 @@ function serialiseValue(column: JsonColumn, value: unknown, level: number, key: 
     case "string":
       return quoted(column, value);
     case "number":
+      if (isRoundedInteger(value)) {
+        refuse(column, "holds an integer beyond 2^53 as a number, which rounds it; keep it as a bigint or a string");
+      }
       return Number.isFinite(value) ? String(value) : refuseJson(column, "NaN and Infinity are not JSON");
     case "bigint":
     case "boolean":

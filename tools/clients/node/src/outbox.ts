@@ -2,7 +2,7 @@ import { appendAll } from "./append";
 import { functionLink, mysqlLink, postgresLink, runSync } from "./drivers";
 import type { MysqlConnection, PostgresClient, Query, SqliteDatabase } from "./drivers";
 import { noTransaction } from "./errors";
-import type { AppendResult, EventDraft, EventId, StoredEvent } from "./event";
+import type { AppendResult, EventDraft, EventId, EventIdentity, StoredEvent } from "./event";
 import { Adapter, type Link, runAsync } from "./link";
 import type { Dialect } from "./sql";
 import { consumeOnce, events, type Steps } from "./steps";
@@ -28,13 +28,17 @@ type Orm = Adapter | Query;
 /** Writes on the connection that each call is given, and never begins or ends a transaction. One serves a process. */
 export interface Outbox<Connection> {
   /**
-   * Appends an event in the open transaction. A duplicate or a conflict is a result, not an error.
+   * Appends an event in the open transaction. A repeat of a stored event is a result, not an error.
+   * @throws EventConflictError if another event has the number. The transaction is still usable.
    * @throws InvalidEventError before anything is written.
    * @throws WaybillError if the tables are missing, or if the driver knows that no transaction is open.
    */
   append(transaction: Connection | Orm, event: EventDraft): Promise<AppendResult>;
-  /** Records an event in the inbox, in the open transaction. Returns true the first time: do the work only then. */
-  consumeOnce(transaction: Connection | Orm, consumer: string, eventNo: string): Promise<boolean>;
+  /**
+   * Records an event in the inbox, in the open transaction. Returns true the first time: do the work only then.
+   * Pass a received event, or `{ no, origin }`. A number alone stands for its events in all stores.
+   */
+  consumeOnce(transaction: Connection | Orm, consumer: string, event: EventIdentity | string): Promise<boolean>;
   /** Lists the whole outbox table in order, without the archive, for tests. */
   events(connection: Connection | Orm): Promise<StoredEvent[]>;
 }
@@ -42,8 +46,8 @@ export interface Outbox<Connection> {
 /** An {@link Outbox} that also takes lists. */
 export interface ListOutbox<Connection> extends Outbox<Connection> {
   /**
-   * Validates all events, appends them in order, and answers for each as `append` would. Roll back after an error: a
-   * list may take several statements, and the earlier ones have written their events.
+   * Validates all events, appends them in order, and answers for each as `append` would. The first conflict is thrown
+   * when all other events are written. Roll back after an error of the database, which may leave a part written.
    */
   appendAll(transaction: Connection | Orm, events: Iterable<EventDraft>): Promise<AppendResult[]>;
 }
@@ -52,8 +56,8 @@ export interface ListOutbox<Connection> extends Outbox<Connection> {
 export interface SqliteOutbox {
   append(db: SqliteDatabase, event: EventDraft): AppendResult;
   append(transaction: Orm, event: EventDraft): Promise<AppendResult>;
-  consumeOnce(db: SqliteDatabase, consumer: string, eventNo: string): boolean;
-  consumeOnce(transaction: Orm, consumer: string, eventNo: string): Promise<boolean>;
+  consumeOnce(db: SqliteDatabase, consumer: string, event: EventIdentity | string): boolean;
+  consumeOnce(transaction: Orm, consumer: string, event: EventIdentity | string): Promise<boolean>;
   events(db: SqliteDatabase): StoredEvent[];
   events(connection: Orm): Promise<StoredEvent[]>;
 }
@@ -108,7 +112,8 @@ function outbox<Connection>(
   return {
     append: (on: Connection | Orm, event: EventDraft) => run(on, append(event)),
     appendAll: (on: Connection | Orm, list: Iterable<EventDraft>) => run(on, appendAll(dialect, list, settings)),
-    consumeOnce: (on: Connection | Orm, consumer: string, no: string) => run(on, consumeOnce(dialect, consumer, no)),
+    consumeOnce: (on: Connection | Orm, consumer: string, event: EventIdentity | string) =>
+      run(on, consumeOnce(dialect, consumer, event)),
     events: (on: Connection | Orm) => run(on, events(dialect), false),
   };
 }

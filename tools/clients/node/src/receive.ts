@@ -1,8 +1,8 @@
 // Reads the CloudEvents of a request. tests/clients/receiving.md has the steps.
 import { createHash } from "node:crypto";
 import { RefusedRequestError } from "./errors";
-import { partsOf } from "./json";
-import { verifiedId, type VerifyOptions } from "./signature";
+import { parseJson, partsOf } from "./json";
+import { originOf, verifiedId, type VerifyOptions } from "./signature";
 import { isBase64 } from "./validate";
 
 /** `unverified` accepts any request, for a receiver that authenticates its senders in another way. */
@@ -14,8 +14,10 @@ export type RequestHeaders = Readonly<Record<string, string | readonly string[] 
 
 /** An event as {@link receive} reads it. An attribute that is absent gives `null`. */
 export interface ReceivedEvent {
-  /** The number for `consumeOnce`. The signature covers it in every mode. */
+  /** The event's number. The signature covers it in every mode. */
   no: string;
+  /** The name of the store that sent it, within which the number is unique. It is `null` if that is unknown. */
+  origin: string | null;
   type: string;
   source: string;
   aggregate: [type: string | null, id: string | null];
@@ -26,7 +28,7 @@ export interface ReceivedEvent {
   body: Uint8Array;
   /** The CloudEvent's attributes as text, such as `time`, `eventversion` and the event's headers. */
   attributes: Record<string, string>;
-  /** Parses the body with JSON.parse, which rounds large integers. */
+  /** Parses the body as JSON, with a bigint for each integer that is not safe. */
   json(): unknown;
 }
 
@@ -44,7 +46,14 @@ export function receive(
 ): ReceivedEvent[] {
   const fields = fieldsOf(headers);
   const bytes = bytesOf(body);
-  const signedId = options.unverified === true ? undefined : verifiedId(fields, bytes, options);
+  const verifying = options.unverified === true ? undefined : options;
+  const events = eventsOf(fields, bytes, verifying && verifiedId(fields, bytes, verifying));
+  const origin = originOf(fields, verifying);
+  for (const event of events) event.origin = origin;
+  return events;
+}
+
+function eventsOf(fields: Texts, bytes: Buffer, signedId: string | undefined): ReceivedEvent[] {
   const mode = mediaType(fields.get("content-type") ?? "");
   if (mode === "application/cloudevents+json") return [fromObject(checkedJson(bytes))];
   if (mode === "application/cloudevents-batch+json") {
@@ -87,7 +96,8 @@ const fitsInbox = (no: string) => no.length <= 128 && [...no].length <= 64;
 function fromHeaders(fields: Texts, body: Buffer, signedId: string | undefined): ReceivedEvent {
   const attributes: Texts = new Map();
   for (const [name, value] of fields) if (name.startsWith("ce-")) attributes.set(name.slice(3), decoded(value));
-  const contentType = fields.get("content-type") || attributes.get("datacontenttype") || "application/json";
+  const contentType = fields.get("content-type") || attributes.get("datacontenttype") ||
+    (jsonOf(body) === undefined ? "application/octet-stream" : "application/json");
   const event = receivedEvent(attributes, contentType, body);
   if (signedId === undefined) return event;
   // The signature does not cover ce-id, so a request that is sent again could carry any.
@@ -96,25 +106,32 @@ function fromHeaders(fields: Texts, body: Buffer, signedId: string | undefined):
   return event;
 }
 
-/** Undoes the escapes of CloudEvents' HTTP binding. */
-function decoded(value: string): string {
-  const unquoted = /^".*"$/s.test(value) ? value.slice(1, -1).replace(/\\(.)/gs, "$1") : value;
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+function attempt<Result>(read: () => Result): Result | undefined {
   try {
-    return decodeURIComponent(unquoted.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`));
+    return read();
   } catch {
-    return malformed("a ce- header or webhook-id is not percent-encoded UTF-8");
+    return undefined;
   }
 }
 
-function checkedJson(bytes: Buffer): string {
-  try {
-    const json = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+/** Undoes the escapes of CloudEvents' HTTP binding, which several of its SDKs do not apply. */
+function decoded(value: string): string {
+  const whole = attempt(() => UTF8.decode(Buffer.from(value, "latin1"))) ?? value;
+  const unquoted = /^".*"$/s.test(whole) ? whole.slice(1, -1).replace(/\\(.)/gs, "$1") : whole;
+  return attempt(() => decodeURIComponent(unquoted)) ?? whole;
+}
+
+function jsonOf(bytes: Buffer): string | undefined {
+  return attempt(() => {
+    const json = UTF8.decode(bytes);
     JSON.parse(json);
     return json.trim();
-  } catch {
-    return malformed("the body is not JSON in UTF-8");
-  }
+  });
 }
+
+const checkedJson = (bytes: Buffer) => jsonOf(bytes) ?? malformed("the body is not JSON in UTF-8");
 
 const textOf = (json: string) => (json.startsWith('"') ? (JSON.parse(json) as string) : json);
 
@@ -150,6 +167,7 @@ function receivedEvent(attributes: Texts, contentType: string, body: Buffer): Re
   attributes.delete("datacontenttype");
   return {
     no: fitsInbox(no) ? no : createHash("sha256").update(no).digest("hex"),
+    origin: null,
     type,
     source: attributes.get("eventsource") || source,
     aggregate: [attributes.get("aggregatetype") ?? null, attributes.get("aggregateid") ?? null],
@@ -157,6 +175,6 @@ function receivedEvent(attributes: Texts, contentType: string, body: Buffer): Re
     contentType,
     body,
     attributes: Object.fromEntries(attributes),
-    json: () => JSON.parse(body.toString()) as unknown,
+    json: () => parseJson(body.toString()),
   };
 }

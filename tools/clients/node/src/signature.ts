@@ -48,6 +48,19 @@ function hasSigned({ isPublic, bytes }: Key, content: Buffer, header: string): b
   return signatures.some((signature) => signature.length === wanted.length && timingSafeEqual(signature, wanted));
 }
 
+/**
+ * Returns the sender's origin if it can be believed. With options, the request must have been verified. Covering that
+ * signature keeps an origin from being moved to another request.
+ */
+export function originOf(headers: Map<string, string>, options: VerifyOptions | undefined): string | null {
+  const origin = headers.get("waybill-origin") ?? "";
+  if (!/^[A-Za-z\d._:/@-]{1,64}$/.test(origin)) return null;
+  if (!options) return origin;
+  const content = Buffer.from(`${origin} ${headers.get("webhook-signature")}`, "latin1");
+  const signatures = headers.get("waybill-origin-signature") ?? "";
+  return keysOf(options.secrets).some((key) => hasSigned(key, content, signatures)) ? origin : null;
+}
+
 /** Returns the `webhook-id` of a request that is signed and recent. The headers have a character for each byte. */
 export function verifiedId(headers: Map<string, string>, body: Uint8Array, options: VerifyOptions): string {
   const { toleranceMs = 5 * 60_000, now = Date.now } = options;

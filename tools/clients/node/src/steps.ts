@@ -1,7 +1,7 @@
 // The steps of each call are a generator that yields statements and does no I/O, so that the synchronous and the
 // asynchronous drivers share them.
 import { noTransaction } from "./errors";
-import { type Row, type StoredEvent, storedEvent } from "./event";
+import { type EventIdentity, type Row, type StoredEvent, storedEvent } from "./event";
 import { type Dialect, fixed, type Statement } from "./sql";
 import { type Clock, fromStoredTime } from "./time";
 import { requiredText } from "./validate";
@@ -15,10 +15,25 @@ export function* clock(dialect: Dialect): Steps<Clock> {
   return ((yield fixed(dialect, "clock")) as [Clock])[0];
 }
 
-export function* consumeOnce(dialect: Dialect, consumer: string, eventNo: string): Steps<boolean> {
-  const values = [requiredText("consumer", consumer), requiredText("event_no", eventNo)];
+export function* consumeOnce(dialect: Dialect, name: string, event: EventIdentity | string): Steps<boolean> {
+  const identity: EventIdentity = typeof event === "object" && event !== null ? event : { no: event };
+  const [consumer, no] = [requiredText("consumer", name), requiredText("event_no", identity.no)];
+  const origin = identity.origin && requiredText("origin", identity.origin);
   if (!(yield IN_TRANSACTION)) throw noTransaction();
-  return (yield fixed(dialect, "consume", values)) === 1;
+  const isNewNumber = (yield fixed(dialect, "consume", [consumer, no])) === 1;
+  if (!origin) return isNewNumber;
+  const prefix = `${[...no].slice(0, 30).join("")}~${fnv1a(no)}`;
+  if ((yield fixed(dialect, "consume", [consumer, prefix + fnv1a(origin)])) !== 1) return false;
+  if (isNewNumber) return true;
+  // A number that was recorded without any origin may have been this very event.
+  const range = [prefix + "0".repeat(16), prefix + "f".repeat(16)];
+  return ((yield fixed(dialect, "origins", [consumer, ...range])) as unknown[]).length > 1;
+}
+
+function fnv1a(text: string): string {
+  let digest = 0xcbf29ce484222325n;
+  for (const byte of Buffer.from(text)) digest = BigInt.asUintN(64, (digest ^ BigInt(byte)) * 0x100000001b3n);
+  return digest.toString(16).padStart(16, "0");
 }
 
 export function* events(dialect: Dialect): Steps<StoredEvent[]> {

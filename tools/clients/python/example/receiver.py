@@ -19,7 +19,7 @@ class Billing(BaseHTTPRequestHandler):
             return self.send_error(refusal.status, str(refusal))
         with db:
             for event in events:
-                if waybill.consume_once(db, "billing", event.no):
+                if waybill.consume_once(db, "billing", event):
                     db.execute("INSERT INTO received VALUES (?, ?, ?)", (event.no, event.type, event.body))
         self.send_response(204)
         self.end_headers()

@@ -29,7 +29,9 @@ def place_order(order: int, cents: int) -> None:
         db.execute("BEGIN IMMEDIATE")
         db.execute("INSERT OR IGNORE INTO orders VALUES (?, ?)", (order, cents))
         event = waybill.Event(f"placed-{order}", ("ORDER", order), "ORDER_PLACED", {"order": order, "cents": cents})
-        if outbox.append(db, event).status is waybill.Status.CONFLICT:
+        try:
+            outbox.append(db, event)
+        except waybill.EventConflictError:
             sys.exit(f"order {order} exists with another amount")
 
 

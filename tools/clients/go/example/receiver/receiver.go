@@ -28,7 +28,7 @@ func main() {
 		tx := must(db.Begin())
 		defer tx.Rollback()
 		for _, event := range must(events, err) {
-			if must(inbox.ConsumeOnce(r.Context(), tx, "billing", event.No)) {
+			if must(inbox.ConsumeEventOnce(r.Context(), tx, "billing", event)) {
 				must(tx.Exec("INSERT INTO received VALUES (?, ?, ?)", event.No, event.Type, event.Body))
 			}
 		}

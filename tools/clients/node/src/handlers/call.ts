@@ -2,6 +2,7 @@
 import { performance } from "node:perf_hooks";
 import { inspect } from "node:util";
 import { aboutEvent } from "../errors";
+import { parseJson } from "../json";
 import { inTrace } from "../trace";
 import {
   DependencyDownError, type Handler, type HandlerEvent, isPromise, RejectedEventError, RetryLaterError,
@@ -14,6 +15,7 @@ export type HandlersByType = ReadonlyMap<string, readonly Handler[]>;
 /** The attributes and the signal would each cost more than all the rest, so they are made on demand. */
 class CalledEvent implements HandlerEvent {
   no: string;
+  origin = null;
   type: string;
   source: string;
   aggregate: [string, string];
@@ -21,7 +23,7 @@ class CalledEvent implements HandlerEvent {
   contentType: string;
   attempt: number;
   body: Buffer;
-  json = (): unknown => JSON.parse(this.body.toString());
+  json = (): unknown => parseJson(this.body.toString());
   readonly #attributesText: () => string;
   #attributes: Record<string, string> | undefined;
   #controller: AbortController | undefined;

@@ -5,7 +5,15 @@ SQLAlchemy. `waybill.asyncio` has the same calls for asyncio.
 """
 
 from ._api import Outbox, consume_once, create_schema
-from ._errors import InvalidEventError, NoTablesError, NoTransactionError, Refusal, RefusedRequestError, WaybillError
+from ._errors import (
+    EventConflictError,
+    InvalidEventError,
+    NoTablesError,
+    NoTransactionError,
+    Refusal,
+    RefusedRequestError,
+    WaybillError,
+)
 from ._handlers.threads import Handlers
 from ._handlers.values import DependencyDown, HandlerEvent, HandlerStatus, Reject, RetryLater
 from ._receive import receive
@@ -19,6 +27,7 @@ __all__ = [
     "DependencyDown",
     "Dialect",
     "Event",
+    "EventConflictError",
     "HandlerEvent",
     "HandlerStatus",
     "Handlers",

@@ -5,10 +5,10 @@ from collections.abc import Iterable
 from . import _steps
 from ._append import append_all
 from ._options import OutboxOptions
-from ._row import text, to_rows
+from ._row import to_rows
 from ._run import run
 from ._sql import Preset
-from ._types import AppendResult, Event
+from ._types import AppendResult, Event, ReceivedEvent
 
 
 class Outbox(OutboxOptions):
@@ -17,22 +17,26 @@ class Outbox(OutboxOptions):
     def append(self, connection: object, event: Event) -> AppendResult:
         """Writes the event in the connection's transaction, which the caller commits. A Session is flushed first.
 
-        A duplicate or conflict is a result, and leaves the transaction usable. Raises InvalidEventError,
-        NoTransactionError, NoTablesError, or the driver's error.
+        A repeat of a stored event is a result. Raises EventConflictError if another event has the number, which leaves
+        the transaction usable, and InvalidEventError, NoTransactionError, NoTablesError, or the driver's error.
         """
         return run(connection, append_all, self, to_rows((event,), self))[0]
 
     def append_all(self, connection: object, events: Iterable[Event]) -> list[AppendResult]:
         """Validates all events, then writes them in order, and answers for each as `append` would.
 
-        An error of the database may leave a part of the list in the transaction, so roll back after one.
+        The first conflict is raised when all other events are written. An error of the database may leave a part of
+        the list in the transaction, so roll back after one.
         """
         return run(connection, append_all, self, to_rows(events, self))
 
 
-def consume_once(connection: object, consumer: str, event_no: str) -> bool:
-    """Records in the connection's transaction that the consumer has the event. Returns False if it had it before."""
-    return run(connection, _steps.consume_once, text("consumer", consumer, 64), text("event_no", event_no, 64))
+def consume_once(connection: object, consumer: str, event: ReceivedEvent | str, origin: str | None = None) -> bool:
+    """Records in the connection's transaction that the consumer has the event. Returns False if it had it before.
+
+    Pass a received event, or else a number and its store's origin. A number alone stands for its events in all stores.
+    """
+    return run(connection, _steps.consume_once, *_steps.identity(consumer, event, origin))
 
 
 def create_schema(connection: object, preset: Preset = None) -> None:

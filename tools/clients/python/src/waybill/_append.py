@@ -3,12 +3,13 @@
 import logging
 import re
 from collections.abc import Iterator
+from datetime import datetime, timedelta
 from itertools import chain, groupby
 from typing import Any
 
 from . import _json, _time
 from ._drivers import BaseLink
-from ._errors import InvalidEventError, WaybillError, of_event, refusal
+from ._errors import EventConflictError, InvalidEventError, WaybillError, of_event, refusal
 from ._options import OutboxOptions
 from ._row import COLUMNS, DUE, HEADERS, ID, PAYLOAD, Row, difference, event_id
 from ._sql import Columns
@@ -19,6 +20,7 @@ Holders = dict[str, Row]
 """For each number that is settled, the row that was found or written."""
 
 _INSERTED = AppendResult(Status.INSERTED)
+_STATUS_CANCELLED, _SECOND = "4", 1_000_000
 _MYSQL = ("mysql", "mariadb")
 _ROUNDS, _BATCH_ROWS, _BATCH_CHARACTERS = 5, 1000, 2**20
 _DEFAULTS = {"event_version": "1", "publish_channel": "MQ", "max_retry_count": "40"}
@@ -28,6 +30,7 @@ _DUPLICATE_KEY, _INVALID_JSON, _JSON_TOO_DEEP, _CHECK_FAILED = 1062, 3140, 3157,
 def append_all(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps[list[AppendResult]]:
     yield from require_transaction(link)
     clock = None
+    has_instant = [isinstance(row[DUE], datetime) for row in rows]
     firsts: Holders = {}
     for row in rows:
         try:
@@ -44,12 +47,30 @@ def append_all(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> 
     holders: Holders = {}
     for batch in _batches(list(firsts.values())):
         yield from _write(link, batch, holders)
-    return [_INSERTED if holders[row[0]] is row else _repetition(row, holders[row[0]]) for row in rows]
+    results = []
+    for row, is_timed in zip(rows, has_instant, strict=True):
+        holder = holders[row[0]]
+        if holder is not row and holder is firsts[row[0]]:
+            holder = _as_found(holder, clock and _time.to_store(timedelta(), *clock))
+        results.append(_INSERTED if holder is row else _repetition(row, holder, is_timed))
+    return results
 
 
-def _repetition(row: Row, holder: Row) -> AppendResult:
-    field = difference(row, holder)
-    return AppendResult(Status.CONFLICT if field else Status.DUPLICATE, field)
+def _as_found(written: Row, now: str | None) -> Row:
+    """Returns a row of this call as the statement `find` would."""
+    is_waiting = written[DUE] and now and int(written[DUE]) > int(now)
+    return [*written[: HEADERS + 1], "0", written[DUE], None if is_waiting else now]
+
+
+def _repetition(row: Row, found: Row, has_instant: bool) -> AppendResult:
+    status, due, passed = found[HEADERS + 1 :]
+    if field := difference(row, found):
+        raise EventConflictError(row[0], field)
+    # A relay replaces a due time once it has come, so a time that has passed says nothing about the event.
+    is_comparable = has_instant and (passed is None or int(row[DUE]) > int(passed))
+    if is_comparable and (due is None or abs(int(row[DUE]) - int(due)) >= _SECOND):
+        raise EventConflictError(row[0], COLUMNS[DUE])
+    return AppendResult(Status.CANCELLED if status == _STATUS_CANCELLED else Status.DUPLICATE)
 
 
 def _warn_of_rounding(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps[None]:

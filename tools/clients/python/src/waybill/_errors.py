@@ -28,6 +28,20 @@ class InvalidEventError(WaybillError, ValueError):
         return str(self.args[1])
 
 
+class EventConflictError(WaybillError):
+    """An event was not written, because another one has its number. `field` is the first column in which they differ.
+
+    The transaction is still usable, and holds the other events of the call.
+    """
+
+    def __init__(self, event_no: str, field: str) -> None:
+        super().__init__(event_no, field)
+        self.event_no, self.field = event_no, field
+
+    def __str__(self) -> str:
+        return f"{_about(self.event_no)}its number is taken by an event with another {self.field}"
+
+
 class Refusal(StrEnum):
     UNSIGNED = "unsigned"
     """A header of the signature is missing."""
@@ -55,8 +69,12 @@ def refusal(field: str, fault: str, separator: str = " ") -> InvalidEventError:
     return InvalidEventError(field, field + separator + fault)
 
 
-def of_event(event_no: object, error: InvalidEventError) -> InvalidEventError:
-    """Puts the event's number before the message, in a form that is safe to log."""
+def _about(event_no: object) -> str:
+    """Returns the start of a message, with the event's number in a form that is safe to log."""
     number = str(event_no)
     shown = re.sub("[\0-\x1f\x7f\ud800-\udfff]", "\ufffd", number[:64]) + ("..." if len(number) > 64 else "")
-    return InvalidEventError(error.field, f"event '{shown}': {error}")
+    return f"event '{shown}': "
+
+
+def of_event(event_no: object, error: InvalidEventError) -> InvalidEventError:
+    return InvalidEventError(error.field, f"{_about(event_no)}{error}")

@@ -74,6 +74,14 @@ parse = json.JSONDecoder(parse_int=_integer, parse_constant=_no_constant).decode
 _checker = json.JSONDecoder(parse_int=len, parse_float=len, parse_constant=_no_constant)
 
 
+def is_valid(data: bytes) -> bool:
+    try:
+        _checker.decode(data.decode())
+    except (ValueError, RecursionError):
+        return False
+    return True
+
+
 def _parts(text: str, opening: str) -> Iterator[str]:
     """Yields the exact texts of an array's values, or of an object's names and values. Raises ValueError."""
     _checker.decode(text)

@@ -71,19 +71,34 @@ def read_keys(secrets: str | Iterable[str]) -> list[Key]:
     return keys
 
 
+def _is_signed(content: bytes, entries: bytes, keys: list[Key]) -> bool:
+    signatures: dict[bytes, list[bytes]] = {b"v1": [], b"v1a": []}
+    for entry in entries.split():
+        version, _, encoded = entry.partition(b",")
+        with suppress(KeyError, ValueError):
+            signatures[version].append(b64decode(encoded, validate=True))
+    return any(has_signed(content, signatures) for has_signed in keys)
+
+
+def origin_of(headers: Mapping[str, bytes], keys: list[Key] | None) -> str | None:
+    """Returns the sender's origin if it can be believed. With keys, the request must have been verified."""
+    origin = headers.get("waybill-origin", b"")
+    if not re.fullmatch(rb"[A-Za-z0-9._:/@-]{1,64}", origin):
+        return None
+    # Covering the request's signature keeps an origin from being moved to another request.
+    entries = headers.get("waybill-origin-signature", b"")
+    if keys and not _is_signed(origin + b" " + headers["webhook-signature"], entries, keys):
+        return None
+    return origin.decode()
+
+
 def verify(headers: Mapping[str, bytes], body: bytes, keys: list[Key], tolerance: timedelta, now: float) -> None:
     """Raises RefusedRequestError unless the request is signed and recent. The headers' names are in lower case."""
     id_, timestamp, entries = (headers.get(f"webhook-{name}") for name in ("id", "timestamp", "signature"))
     if not (id_ and timestamp and entries):
         fault = "the request lacks webhook-id, webhook-timestamp or webhook-signature"
         raise RefusedRequestError(Refusal.UNSIGNED, fault)
-    signatures: dict[bytes, list[bytes]] = {b"v1": [], b"v1a": []}
-    for entry in entries.split():
-        version, _, encoded = entry.partition(b",")
-        with suppress(KeyError, ValueError):
-            signatures[version].append(b64decode(encoded, validate=True))
-    content = b".".join((id_, timestamp, body))
-    if not any(has_signed(content, signatures) for has_signed in keys):
+    if not _is_signed(b".".join((id_, timestamp, body)), entries, keys):
         fault = "no signature matches; check the secrets, and pass the body as it came"
         raise RefusedRequestError(Refusal.BAD_SIGNATURE, fault)
     seconds = tolerance.total_seconds()

@@ -11,9 +11,9 @@ from typing import Any, TypeVar
 from . import _time
 from ._drivers import BaseLink
 from ._errors import NoTablesError, NoTransactionError
-from ._row import Row
+from ._row import Row, text
 from ._sql import Preset, schema_statements
-from ._types import StoredEvent
+from ._types import ReceivedEvent, StoredEvent
 
 T = TypeVar("T")
 Steps = Generator[tuple[str, Row | None], Any, T]
@@ -50,9 +50,29 @@ def require_transaction(link: BaseLink) -> Steps[None]:
         )
 
 
-def consume_once(link: BaseLink, consumer: str, event_no: str) -> Steps[bool]:
+def identity(consumer: str, event: ReceivedEvent | str, origin: str | None) -> tuple[str, str, str | None]:
+    """Returns the arguments of `consume_once`, or refuses them."""
+    no, origin = (event.no, origin or event.origin) if isinstance(event, ReceivedEvent) else (event, origin)
+    return text("consumer", consumer, 64), text("event_no", no, 64), text("origin", origin, 64) if origin else None
+
+
+def _fnv1a(value: str) -> str:
+    digest = 0xCBF29CE484222325
+    for byte in value.encode():
+        digest = (digest ^ byte) * 0x100000001B3 % 2**64
+    return f"{digest:016x}"
+
+
+def consume_once(link: BaseLink, consumer: str, event_no: str, origin: str | None = None) -> Steps[bool]:
     yield from require_transaction(link)
-    return bool((yield link.sql("consume"), (consumer, event_no)))
+    is_new_number = bool((yield link.sql("consume"), (consumer, event_no)))
+    if not origin:
+        return is_new_number
+    prefix = f"{event_no[:30]}~{_fnv1a(event_no)}"
+    if not (yield link.sql("consume"), (consumer, prefix + _fnv1a(origin))):
+        return False
+    # A number that was recorded without any origin may have been this very event.
+    return is_new_number or len((yield link.sql("origins"), (consumer, prefix + "0" * 16, prefix + "f" * 16))) > 1
 
 
 def create_schema(link: BaseLink, preset: Preset) -> Steps[None]:

@@ -94,15 +94,13 @@ class Status(StrEnum):
     """The event is new."""
     DUPLICATE = "duplicate"
     """The number exists with the same content, which is not an error."""
-    CONFLICT = "conflict"
-    """The number exists with other content. The stored event is unchanged."""
+    CANCELLED = "cancelled"
+    """The number exists with the same content, but that event was cancelled, and stays so."""
 
 
 @dataclass(frozen=True, slots=True)
 class AppendResult:
     status: Status
-    field: str | None = None
-    """For a conflict, the first column that differs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,7 +138,9 @@ class ReceivedEvent:
     """An event as `receive` reads it."""
 
     no: str
-    """The number for `consume_once`, which the signature covers in every mode."""
+    """The event's number, which the signature covers in every mode."""
+    origin: str | None = None
+    """The name of the store that sent it, within which the number is unique. None if that is unknown."""
     type: str
     source: str
     aggregate_type: str | None

@@ -7,11 +7,11 @@ from . import _steps
 from ._append import append_all
 from ._handlers.tasks import Handlers
 from ._options import OutboxOptions
-from ._row import text, to_rows
+from ._row import to_rows
 from ._run import run_async
 from ._sql import Preset
 from ._sqlite import PRAGMAS
-from ._types import AppendResult, Event
+from ._types import AppendResult, Event, ReceivedEvent
 
 __all__ = ["Handlers", "Outbox", "configure_sqlite", "consume_once", "create_schema"]
 
@@ -28,10 +28,11 @@ class Outbox(OutboxOptions):
         return await run_async(connection, append_all, self, to_rows(events, self))
 
 
-async def consume_once(connection: object, consumer: str, event_no: str) -> bool:
-    """Records in the connection's transaction that the consumer has the event. Returns False if it had it before."""
-    key = text("consumer", consumer, 64), text("event_no", event_no, 64)
-    return await run_async(connection, _steps.consume_once, *key)
+async def consume_once(
+    connection: object, consumer: str, event: ReceivedEvent | str, origin: str | None = None
+) -> bool:
+    """Records in the connection's transaction that the consumer has the event, as `waybill.consume_once` does."""
+    return await run_async(connection, _steps.consume_once, *_steps.identity(consumer, event, origin))
 
 
 async def create_schema(connection: object, preset: Preset = None) -> None:

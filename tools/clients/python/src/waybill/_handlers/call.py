@@ -58,7 +58,7 @@ class Call:
             event._raw_attributes = data[start:body]
             start = body + body_bytes
             event.body = data[body:start]
-            event.cancellation = cancellation
+            event.origin, event.cancellation = None, cancellation
             event.__class__ = HandlerEvent
             end_trace = traces and traceparent and continue_trace(traceparent, event.attributes.get("tracestate"))
             rejection: Reject | None = None

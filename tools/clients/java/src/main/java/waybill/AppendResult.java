@@ -4,24 +4,17 @@ package waybill;
  * What became of an appended event.
  *
  * @param status whether the event is new
- * @param differingColumn the first column in which a conflict differs from the stored event, or else null
  */
-public record AppendResult(Status status, String differingColumn) {
-    static final AppendResult INSERTED = new AppendResult(Status.INSERTED, null);
+public record AppendResult(Status status) {
+    static final AppendResult INSERTED = new AppendResult(Status.INSERTED);
 
-    /** The three outcomes. The transaction stays usable after each. */
+    /** The three outcomes, after each of which the table has the event. */
     public enum Status {
         /** The event is new. */
         INSERTED,
         /** The number exists with the same content, which is no error. */
         DUPLICATE,
-        /** The number exists with other content, and the stored event is unchanged. */
-        CONFLICT
-    }
-
-    /** Throws an IllegalStateException for a conflict, so that the transaction rolls back. */
-    public AppendResult orThrow() {
-        if (status != Status.CONFLICT) return this;
-        throw new IllegalStateException("conflict: the event's number is taken, with another " + differingColumn);
+        /** The number exists with the same content, but that event was cancelled, and stays so. */
+        CANCELLED
     }
 }

@@ -14,11 +14,13 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 
 /** Reads CloudEvents 1.0 from HTTP in binary, structured and batch mode. tests/clients/receiving.md has the steps. */
 final class CloudEvents {
     private static final String CONTENT_TYPE = "datacontenttype";
     private static final String JSON = "application/json";
+    private static final String BYTES = "application/octet-stream";
     private static final int LONGEST_NUMBER = 64;
 
     private CloudEvents() {
@@ -45,12 +47,17 @@ final class CloudEvents {
         headers.forEach((name, value) -> {
             if (name.startsWith("ce-")) attributes.put(name.substring("ce-".length()), decoded(value));
         });
-        attributes.remove(CONTENT_TYPE);
+        String stated = attributes.remove(CONTENT_TYPE);
         // The signature does not cover ce-id, so a repeated request with another one must not count as a new event.
         String number = signedId == null ? null : decoded(signedId);
         if (number != null && isTooLong(number)) throw malformed("webhook-id is too long for an event number");
         String type = headers.getOrDefault("content-type", "");
-        return eventOf(number, attributes, type.isEmpty() ? JSON : type, body);
+        if (type.isEmpty()) type = stated == null || stated.isEmpty() ? typeOf(body) : stated;
+        return eventOf(number, attributes, type, body);
+    }
+
+    private static String typeOf(byte[] body) {
+        return textOf(body).filter(JsonParser::isValid).isPresent() ? JSON : BYTES;
     }
 
     private static ReceivedEvent structured(String text) {
@@ -60,7 +67,7 @@ final class CloudEvents {
         String base64 = members.remove("data_base64");
         members.replaceAll((name, json) -> unquoted(json));
         String type = members.remove(CONTENT_TYPE);
-        if (type == null) type = base64 == null ? JSON : "application/octet-stream";
+        if (type == null) type = base64 == null ? JSON : BYTES;
         if (base64 != null) {
             if (data != null && !"null".equals(data)) throw malformed("an event has both data and data_base64");
             return eventOf(null, members, type, bytesOf(base64));
@@ -110,29 +117,42 @@ final class CloudEvents {
         }
     }
 
-    /** URLDecoder would turn a plus into a blank, and replace bytes that are not UTF-8. */
+    /** Undoes the escapes of CloudEvents' HTTP binding, which several of its SDKs do not apply. */
     private static String decoded(String header) {
-        boolean isQuoted = header.length() > 1 && header.startsWith("\"") && header.endsWith("\"");
-        String text = isQuoted ? header.substring(1, header.length() - 1).replaceAll("(?s)\\\\(.)", "$1") : header;
+        // Servers give a character for each byte. A wider one shows that this server has read UTF-8 itself.
+        boolean isBytes = header.chars().allMatch(unit -> unit <= 0xFF);
+        String whole = isBytes ? textOf(header.getBytes(StandardCharsets.ISO_8859_1)).orElse(header) : header;
+        boolean isQuoted = whole.length() > 1 && whole.startsWith("\"") && whole.endsWith("\"");
+        String text = isQuoted ? whole.substring(1, whole.length() - 1).replaceAll("(?s)\\\\(.)", "$1") : whole;
+        return unescaped(text.getBytes(StandardCharsets.UTF_8)).orElse(whole);
+    }
+
+    /** URLDecoder would turn a plus into a blank, and replace bytes that are not UTF-8. */
+    private static Optional<String> unescaped(byte[] raw) {
         ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-        int from = 0;
-        for (int at = text.indexOf('%'); at >= 0; at = text.indexOf('%', from)) {
-            bytes.writeBytes(text.substring(from, at).getBytes(StandardCharsets.UTF_8));
-            from = at + "%XX".length();
-            if (from > text.length() || !text.substring(at + 1, from).chars().allMatch(HexFormat::isHexDigit)) {
-                throw malformed("a header has a % that starts no escape");
+        int at = 0;
+        while (at < raw.length) {
+            if (raw[at] != '%') {
+                bytes.write(raw[at++]);
+            } else if (at + 2 < raw.length && HexFormat.isHexDigit(raw[at + 1]) && HexFormat.isHexDigit(raw[at + 2])) {
+                bytes.write(HexFormat.fromHexDigit(raw[at + 1]) << 4 | HexFormat.fromHexDigit(raw[at + 2]));
+                at += "%XX".length();
+            } else {
+                return Optional.empty();
             }
-            bytes.write(HexFormat.fromHexDigits(text, at + 1, from));
         }
-        bytes.writeBytes(text.substring(from).getBytes(StandardCharsets.UTF_8));
-        return utf8(bytes.toByteArray(), "a header");
+        return textOf(bytes.toByteArray());
     }
 
     static String utf8(byte[] bytes, String what) {
+        return textOf(bytes).orElseThrow(() -> malformed(what + " is not UTF-8"));
+    }
+
+    private static Optional<String> textOf(byte[] bytes) {
         try {
-            return StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-        } catch (CharacterCodingException error) {
-            throw malformed(what + " is not UTF-8");
+            return Optional.of(StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString());
+        } catch (CharacterCodingException notUtf8) {
+            return Optional.empty();
         }
     }
 

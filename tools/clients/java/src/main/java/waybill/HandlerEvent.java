@@ -93,7 +93,7 @@ public final class HandlerEvent {
     /** Returns the event for code that also serves a {@link WebhookReceiver}. */
     public ReceivedEvent received() {
         return new ReceivedEvent(eventNo(), eventType(), source(), aggregateType(), aggregateId(), topic(),
-                contentType(), body(), attributes());
+                contentType(), body(), attributes(), event.origin());
     }
 
     @Override

@@ -1,7 +1,9 @@
 package waybill;
 
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.HexFormat;
 import javax.sql.DataSource;
 import waybill.internal.InboxRules;
 
@@ -11,14 +13,38 @@ public final class Inbox {
     }
 
     /**
-     * Records the event's number in the caller's transaction, and returns true if this consumer has not seen it.
+     * Records the event in the caller's transaction, and returns true if this consumer has not seen it.
      * Do the work only then, and in the same transaction. It throws as {@link Outbox#append} does.
      */
+    public static boolean consumeOnce(Connection connection, String consumer, ReceivedEvent event) throws SQLException {
+        return consumeOnce(connection, consumer, event.eventNo(), event.origin());
+    }
+
+    /** Records a number alone, which stands for its events in all stores. */
     public static boolean consumeOnce(Connection connection, String consumer, String eventNo) throws SQLException {
-        validate(consumer, eventNo);
+        return consumeOnce(connection, consumer, eventNo, null);
+    }
+
+    /** Records a number with the origin of its store, which is null or empty if it is unknown. */
+    public static boolean consumeOnce(Connection connection, String consumer, String eventNo, String origin)
+            throws SQLException {
+        validate(consumer, eventNo, origin);
         Session session = Session.inTransaction(connection);
-        String name = session.isPooledSqlite() ? "consume_pooled" : "consume";
-        return session.change(session.dialect().sql(name), consumer, eventNo);
+        String insert = session.dialect().sql(session.isPooledSqlite() ? "consume_pooled" : "consume");
+        boolean isNewNumber = session.change(insert, consumer, eventNo);
+        if (origin == null || origin.isEmpty()) return isNewNumber;
+        int[] start = eventNo.codePoints().limit(30).toArray();
+        String prefix = new String(start, 0, start.length) + "~" + fnv1a(eventNo);
+        if (!session.change(insert, consumer, prefix + fnv1a(origin))) return false;
+        // A number that was recorded without any origin may have been this very event.
+        return isNewNumber || session.query(session.dialect().sql("origins"), consumer, prefix + "0".repeat(16),
+                prefix + "f".repeat(16)).size() > 1;
+    }
+
+    private static String fnv1a(String text) {
+        long digest = 0xCBF29CE484222325L;
+        for (byte unit : text.getBytes(StandardCharsets.UTF_8)) digest = (digest ^ (unit & 0xFF)) * 0x100000001B3L;
+        return HexFormat.of().toHexDigits(digest);
     }
 
     /** Runs the handler in a transaction that records the event, unless this consumer has seen it. */
@@ -46,9 +72,10 @@ public final class Inbox {
         }
     }
 
-    static void validate(String consumer, String eventNo) {
+    static void validate(String consumer, String eventNo, String origin) {
         Limits limits = new Limits(eventNo);
         limits.required("consumer", consumer, 64);
         limits.required("event_no", eventNo, 64);
+        limits.optional("origin", origin, 64);
     }
 }

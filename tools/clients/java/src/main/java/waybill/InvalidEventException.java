@@ -17,7 +17,7 @@ public final class InvalidEventException extends IllegalArgumentException {
         return field;
     }
 
-    private static String printable(String text) {
+    static String printable(String text) {
         StringBuilder shown = new StringBuilder();
         text.codePoints().limit(SHOWN_CHARACTERS).forEach(point -> shown.appendCodePoint(
                 point < ' ' || point == 0x7F || Character.getType(point) == Character.SURROGATE ? 0xFFFD : point));

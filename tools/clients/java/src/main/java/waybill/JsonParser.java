@@ -46,6 +46,17 @@ final class JsonParser {
         return parser.end(parser.value(0));
     }
 
+    /** Tells whether a received text is JSON. */
+    static boolean isValid(String text) {
+        try {
+            JsonParser parser = new JsonParser(text, MAX_RECEIVED_DEPTH, Numeral::new);
+            parser.end(parser.value(0));
+            return true;
+        } catch (JsonFault fault) {
+            return false;
+        }
+    }
+
     /** Returns the text of each member of a received object, as it stands there. */
     static Map<String, String> members(String text) {
         JsonParser parser = inside('{', text);

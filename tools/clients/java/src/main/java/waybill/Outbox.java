@@ -50,8 +50,9 @@ public final class Outbox {
     }
 
     /**
-     * Appends the event, unless its number is taken. It never begins, commits or rolls back a transaction.
+     * Appends the event, unless it is stored already. It never begins, commits or rolls back a transaction.
      *
+     * @throws EventConflictException if another event has the number; the transaction is still usable
      * @throws InvalidEventException if a value does not fit its column
      * @throws IllegalStateException if the connection is in auto-commit mode
      * @throws SQLException as the driver threw it, also for an id that another event has, or a
@@ -63,7 +64,8 @@ public final class Outbox {
 
     /**
      * Appends the events in their order, with a few statements for each 1,000, and answers for each as {@link #append}
-     * would. All are validated before any is written. After any other exception, roll back: some may be written.
+     * would. All are validated before any is written, and the first conflict is thrown when all others are written.
+     * After an SQLException, roll back: some may be written.
      */
     public List<AppendResult> appendAll(Connection connection, List<Event> events) throws SQLException {
         List<Row> rows = maker.rowsOf(events);
@@ -76,7 +78,7 @@ public final class Outbox {
             row.due = clock.toStored(new Limits(row.content.eventNo()).due(row.event, clock.now()));
         }
         digits.look(session, rows);
-        new RowWriter(session).writeAll(rows);
+        new RowWriter(session, clock == null ? null : clock.toStored(clock.now())).writeAll(rows);
         return rows.stream().map(Row::result).toList();
     }
 

@@ -1,5 +1,8 @@
 package waybill;
 
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -11,9 +14,10 @@ import java.util.Set;
  * events as the real one does, but knows no transactions, so a rollback undoes nothing.
  */
 public final class RecordingOutbox implements TransactionalOutbox, TransactionalInbox {
-    private final Map<String, StoredEvent> events = new LinkedHashMap<>();
+    private final Map<String, Holder> events = new LinkedHashMap<>();
     private final Set<Long> ids = new HashSet<>();
-    private final Set<List<String>> consumed = new HashSet<>();
+    /** The origins that each pair of a consumer and a number was recorded with. */
+    private final Map<List<String>, Set<String>> consumed = new HashMap<>();
     private final boolean hasOwnOptions;
     private Outbox options;
 
@@ -44,24 +48,35 @@ public final class RecordingOutbox implements TransactionalOutbox, Transactional
     public synchronized List<AppendResult> appendAll(List<Event> given) {
         List<Row> rows = options.maker.rowsOf(given);
         options.maker.giveIds(rows);
+        StoreClock clock = new StoreClock(Instant.now(), ZoneOffset.UTC);
+        String now = clock.toStored(clock.now());
         for (Row row : rows) {
+            if (row.content.notBefore() != null) row.due = clock.toStored(row.content.notBefore());
             if (!events.containsKey(row.content.eventNo()) && row.id != null && !ids.add(row.id)) {
                 throw new IllegalStateException("another event has the id " + row.id);
             }
-            row.holder = events.computeIfAbsent(row.content.eventNo(), number -> row.content);
+            row.holder = events.computeIfAbsent(row.content.eventNo(), number -> Holder.written(row, now));
         }
         return rows.stream().map(Row::result).toList();
     }
 
     @Override
-    public synchronized boolean consumeOnce(String consumer, String eventNo) {
-        Inbox.validate(consumer, eventNo);
-        return consumed.add(List.of(consumer, eventNo));
+    public boolean consumeOnce(String consumer, String eventNo) {
+        return consumeOnce(consumer, eventNo, null);
+    }
+
+    @Override
+    public synchronized boolean consumeOnce(String consumer, String eventNo, String origin) {
+        Inbox.validate(consumer, eventNo, origin);
+        boolean isNewNumber = consumed.putIfAbsent(List.of(consumer, eventNo), new HashSet<>()) == null;
+        if (origin == null || origin.isEmpty()) return isNewNumber;
+        Set<String> origins = consumed.get(List.of(consumer, eventNo));
+        return origins.add(origin) && (isNewNumber || origins.size() > 1);
     }
 
     /** Lists the events in the order of appending. */
     public synchronized List<StoredEvent> events() {
-        return List.copyOf(events.values());
+        return events.values().stream().map(Holder::content).toList();
     }
 
     /** Forgets what was appended and consumed. */

@@ -11,16 +11,19 @@ final class Row {
 
     final Event event;
     final StoredEvent content;
+    /** Whether the due time is a point in time, which a repeat must agree with, and not a delay. */
+    final boolean hasInstant;
     /** Null if the database assigns the id. */
     Long id;
     /** The due time as the table wants it, or null. */
     String due;
-    /** The event that has the number: null until that is known, and the same object as content if this was written. */
-    StoredEvent holder;
+    /** The event that has the number: null until that is known, and one with this content if this was written. */
+    Holder holder;
 
     Row(Event event, StoredEvent content) {
         this.event = event;
         this.content = content;
+        hasInstant = event.notBefore != null;
         id = event.id;
     }
 
@@ -36,7 +39,11 @@ final class Row {
         return content.payload().length() + (content.headers() == null ? 0 : content.headers().length());
     }
 
+    boolean isWritten() {
+        return holder != null && holder.content() == content;
+    }
+
     AppendResult result() {
-        return holder == content ? AppendResult.INSERTED : holder.repeatedBy(content);
+        return isWritten() ? AppendResult.INSERTED : holder.repeatedBy(this);
     }
 }

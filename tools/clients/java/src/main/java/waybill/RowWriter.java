@@ -14,8 +14,12 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
 
-/** Writes rows, or finds the events that have their numbers. tools/clients/README.md has the steps. */
-record RowWriter(Session session) {
+/**
+ * Writes rows, or finds the events that have their numbers. tools/clients/README.md has the steps.
+ *
+ * @param now the store's time as the table keeps it, or null if no row has a due time
+ */
+record RowWriter(Session session, String now) {
     private static final int MYSQL_DUPLICATE_KEY = 1062;
     private static final List<Integer> MYSQL_BAD_JSON = List.of(3140, 3157, 4025);
     private static final int ROUNDS = 5;
@@ -80,11 +84,11 @@ record RowWriter(Session session) {
     /** Gives rows the holders that the query finds, and returns the other rows. */
     private List<Row> settle(String query, List<Row> rows) throws SQLException {
         if (rows.isEmpty()) return rows;
-        Map<String, StoredEvent> found = new HashMap<>();
+        Map<String, Holder> found = new HashMap<>();
         for (String[] columns : session.queryNumbers(query, numbersOf(rows))) {
             // A table that Waybill did not create may ignore case, and so answer with another spelling.
             String number = rows.size() == 1 ? rows.get(0).content.eventNo() : columns[0];
-            found.putIfAbsent(number, StoredEvent.of(columns, null));
+            found.putIfAbsent(number, Holder.found(columns));
         }
         for (Row row : rows) row.holder = found.get(row.content.eventNo());
         return unsettled(rows);
@@ -118,7 +122,7 @@ record RowWriter(Session session) {
         values[last] = row.content.eventNo();
         Dialect dialect = session.dialect();
         if (session.change(dialect.sql("insert"), dialect.isMysql() ? Arrays.copyOf(values, last) : values)) {
-            row.holder = row.content;
+            row.holder = Holder.written(row, now);
         }
     }
 
@@ -143,10 +147,10 @@ record RowWriter(Session session) {
         if (session.dialect() == Dialect.POSTGRES) {
             Set<String> written = new HashSet<>();
             for (String[] returned : session.query(sql, values)) written.add(returned[0]);
-            for (Row row : rows) row.holder = written.contains(row.content.eventNo()) ? row.content : null;
+            for (Row row : rows) row.holder = written.contains(row.content.eventNo()) ? Holder.written(row, now) : null;
         } else {
             session.change(sql, values);
-            for (Row row : rows) row.holder = row.content;
+            for (Row row : rows) row.holder = Holder.written(row, now);
         }
     }
 
@@ -177,7 +181,7 @@ record RowWriter(Session session) {
     }
 
     private static boolean isOvertaken(Row row, List<Row> rows) {
-        return rows.stream().skip(rows.indexOf(row)).anyMatch(later -> later.holder == later.content);
+        return rows.stream().skip(rows.indexOf(row)).anyMatch(Row::isWritten);
     }
 
     private static List<Row> unsettled(List<Row> rows) {

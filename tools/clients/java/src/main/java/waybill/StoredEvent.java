@@ -19,13 +19,8 @@ public record StoredEvent(String eventNo, String aggregateType, String aggregate
                 row[14] == null ? null : clock.fromStored(row[14]));
     }
 
-    /** Tells what appending another event under this one's number amounts to. */
-    AppendResult repeatedBy(StoredEvent other) {
-        String column = difference(other);
-        return new AppendResult(column == null ? AppendResult.Status.DUPLICATE : AppendResult.Status.CONFLICT, column);
-    }
-
-    private String difference(StoredEvent other) {
+    /** Returns the first column in which the other event differs, or null. */
+    String difference(StoredEvent other) {
         if (!other.eventNo.equals(eventNo)) return "event_no";
         if (!other.aggregateType.equals(aggregateType)) return "aggregate_type";
         if (!other.aggregateId.equals(aggregateId)) return "aggregate_id";

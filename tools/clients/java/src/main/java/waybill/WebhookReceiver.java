@@ -9,11 +9,13 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.regex.Pattern;
 import waybill.RefusedRequestException.Reason;
 
 /** Verifies and parses the requests of a relay. It is immutable, so all threads can share one. */
 public final class WebhookReceiver {
     private static final Duration TOLERANCE = Duration.ofMinutes(5);
+    private static final Pattern ORIGIN = Pattern.compile("[A-Za-z0-9._:/@-]{1,64}");
 
     /** Null if nothing is verified. */
     private final WebhookKeys keys;
@@ -71,7 +73,18 @@ public final class WebhookReceiver {
             if (name != null && value != null) fields.put(name.toLowerCase(Locale.ROOT), ((String) value).trim());
         });
         byte[] bytes = body == null ? new byte[0] : body;
-        return CloudEvents.parse(fields, bytes, keys == null ? null : verifiedId(fields, bytes));
+        List<ReceivedEvent> events = CloudEvents.parse(fields, bytes, keys == null ? null : verifiedId(fields, bytes));
+        String origin = originOf(fields);
+        return events.stream().map(event -> event.from(origin)).toList();
+    }
+
+    /** Covering the request's signature keeps an origin from being moved to another request. */
+    private String originOf(Map<String, String> fields) {
+        String origin = fields.getOrDefault("waybill-origin", "");
+        if (!ORIGIN.matcher(origin).matches()) return null;
+        if (keys == null) return origin;
+        byte[] content = (origin + " " + fields.get("webhook-signature")).getBytes(StandardCharsets.UTF_8);
+        return keys.verify(content, new byte[0], fields.getOrDefault("waybill-origin-signature", "")) ? origin : null;
     }
 
     private String verifiedId(Map<String, String> fields, byte[] body) {

@@ -44,7 +44,7 @@ class Billing {
     @Transactional
     public void bill(@RequestHeader Map<String, String> headers, @RequestBody(required = false) byte[] body) {
         for (ReceivedEvent event : receiver.receive(headers, body)) {
-            if (inbox.consumeOnce("billing", event.eventNo())) bills.add(IdWorker.getId(), (Map<?, ?>) event.json());
+            if (inbox.consumeOnce("billing", event)) bills.add(IdWorker.getId(), (Map<?, ?>) event.json());
         }
     }
 

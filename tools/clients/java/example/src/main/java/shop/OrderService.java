@@ -44,7 +44,7 @@ class OrderService {
                 .topic("order.event").routingKey("order.created")
                 .headers(Map.of("tenantId", "default", "source", "order-service"))
                 .payload(new OrderCreated(order.id, order.orderNo, order.userId, order.orderAmount, order.orderStatus,
-                        order.createTime))).orThrow();
+                        order.createTime)));
         return order.id;
     }
 }

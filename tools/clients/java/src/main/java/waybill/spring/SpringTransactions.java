@@ -61,7 +61,17 @@ public final class SpringTransactions {
     /** Returns a thread-safe inbox that writes in the DataSource's current transaction. */
     public static TransactionalInbox inbox(DataSource dataSource) {
         SpringTransactions transactions = new SpringTransactions(dataSource);
-        return (consumer, eventNo) -> transactions.join(connection -> Inbox.consumeOnce(connection, consumer, eventNo));
+        return new TransactionalInbox() {
+            @Override
+            public boolean consumeOnce(String consumer, String eventNo) {
+                return consumeOnce(consumer, eventNo, null);
+            }
+
+            @Override
+            public boolean consumeOnce(String consumer, String eventNo, String origin) {
+                return transactions.join(connection -> Inbox.consumeOnce(connection, consumer, eventNo, origin));
+            }
+        };
     }
 
     /** JdbcTemplate applies the transaction's timeout, and translates the driver's exceptions. */

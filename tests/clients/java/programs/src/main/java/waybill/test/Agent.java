@@ -26,6 +26,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import waybill.AppendResult;
 import waybill.Dialect;
 import waybill.Event;
+import waybill.EventConflictException;
 import waybill.Inbox;
 import waybill.InvalidEventException;
 import waybill.Outbox;
@@ -57,6 +58,8 @@ public final class Agent {
                 answer = agent.answer(JSON.readValue(line, Map.class));
             } catch (InvalidEventException refusal) {
                 answer = Map.of("invalid", refusal.field(), "message", refusal.getMessage());
+            } catch (EventConflictException taken) {
+                answer = Map.of("conflict", taken.field(), "event_no", taken.eventNo(), "message", taken.getMessage());
             } catch (RefusedRequestException refusal) {
                 answer = Map.of("refused", refusal.reason().name().toLowerCase(Locale.ROOT), "status", refusal.status(),
                         "message", refusal.getMessage());
@@ -84,8 +87,8 @@ public final class Agent {
             }
             case "receive" -> Map.of("result", receive(request).stream().map(Agent::describe).toList());
             case "deliver" -> Map.of("result", deliver(request).stream().map(Agent::describe).toList());
-            case "consume_once" ->
-                Map.of("result", Inbox.consumeOnce(connection, text(request, "consumer"), text(request, "event_no")));
+            case "consume_once" -> Map.of("result", Inbox.consumeOnce(connection, text(request, "consumer"),
+                    text(request, "event_no"), text(request, "origin")));
             case "events" -> Map.of("result", Outbox.events(connection).stream().map(Agent::describe).toList());
             case "time" -> Map.of("seconds", time(request));
             default -> perform(request);
@@ -225,7 +228,7 @@ public final class Agent {
         for (int at = from; at < from + count; at++) {
             events.add(Event.of(prefix + at, "ORDER", at, "ORDER_PAID").topic("order.paid").payload(order(at)));
         }
-        outbox.appendAll(connection, events).forEach(AppendResult::orThrow);
+        outbox.appendAll(connection, events);
     }
 
     private static Map<String, ?> order(int id) {
@@ -235,10 +238,7 @@ public final class Agent {
     }
 
     private static Map<String, ?> describe(Event event, AppendResult result) {
-        Map<String, Object> answer = new HashMap<>(
-                Map.of("result", result.status().name().toLowerCase(Locale.ROOT), "event_no", event.eventNo()));
-        if (result.differingColumn() != null) answer.put("field", result.differingColumn());
-        return answer;
+        return Map.of("result", result.status().name().toLowerCase(Locale.ROOT), "event_no", event.eventNo());
     }
 
     private static Map<String, ?> describe(ReceivedEvent event) {
@@ -247,6 +247,7 @@ public final class Agent {
                 "body_base64", Base64.getEncoder().encodeToString(event.body())));
         answer.put("aggregate_type", event.aggregateType());
         answer.put("aggregate_id", event.aggregateId());
+        answer.put("origin", event.origin());
         answer.put("topic", event.topic());
         return answer;
     }

@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static waybill.AppendResult.Status.CONFLICT;
 import static waybill.AppendResult.Status.DUPLICATE;
 import static waybill.AppendResult.Status.INSERTED;
 import static waybill.test.Database.event;
@@ -21,6 +20,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import waybill.AppendResult;
 import waybill.Event;
+import waybill.EventConflictException;
 import waybill.Inbox;
 import waybill.Outbox;
 import waybill.RawJson;
@@ -66,11 +66,13 @@ class DruidTest {
             assertEquals(List.of(DUPLICATE), append(connection, event("A")));
             assertEquals(List.of(DUPLICATE), append(connection, event("archived")));
             assertEquals(List.of(INSERTED), append(connection, full("B")));
-            assertEquals(List.of(INSERTED, CONFLICT, DUPLICATE),
-                    append(connection, event("C"), event("B"), event("archived")));
+            assertThrows(EventConflictException.class,
+                    () -> append(connection, event("C"), event("B"), event("archived")));
             assertEquals(List.of(INSERTED, INSERTED), append(connection, full("D").id(100), event("E").id(101)));
             assertTrue(Inbox.consumeOnce(connection, "billing", "A"));
             assertFalse(Inbox.consumeOnce(connection, "billing", "A"));
+            assertFalse(Inbox.consumeOnce(connection, "billing", "A", "eu"));
+            assertTrue(Inbox.consumeOnce(connection, "billing", "A", "us"));
             assertEquals(5, Outbox.events(connection).size());
             connection.commit();
         }

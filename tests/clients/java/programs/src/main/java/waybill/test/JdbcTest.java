@@ -32,6 +32,7 @@ import waybill.AppendResult;
 import waybill.AppendResult.Status;
 import waybill.Dialect;
 import waybill.Event;
+import waybill.EventConflictException;
 import waybill.InvalidEventException;
 import waybill.Outbox;
 import waybill.RawJson;
@@ -67,7 +68,9 @@ class JdbcTest {
     void theLoserOfARaceLearnsTheOutcome(Database database) throws Exception {
         int committed = Connection.TRANSACTION_READ_COMMITTED;
         assertEquals(Status.DUPLICATE, race(database, event("A"), event("A"), committed, true).status());
-        assertEquals("topic", race(database, event("B"), event("B").topic("t"), committed, true).differingColumn());
+        Exception lost = assertThrows(
+                Exception.class, () -> race(database, event("B"), event("B").topic("t"), committed, true));
+        assertEquals("topic", ((EventConflictException) lost.getCause()).field());
         assertEquals(Status.INSERTED, race(database, event("C"), event("C"), committed, false).status());
         int repeatable = Connection.TRANSACTION_REPEATABLE_READ;
         if (database.isPostgres()) {

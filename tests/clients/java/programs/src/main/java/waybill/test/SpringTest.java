@@ -128,6 +128,8 @@ class SpringTest {
             transactions.executeWithoutResult(status -> {
                 assertTrue(inbox.consumeOnce("billing", "E"));
                 assertFalse(inbox.consumeOnce("billing", "E"));
+                assertTrue(inbox.consumeOnce("billing", "F", "eu"));
+                assertTrue(inbox.consumeOnce("billing", "F", "us"));
                 context.publishEvent(late);
                 outbox.append(event("E").payload(Map.of("day", LocalDate.of(2030, 1, 2))));
                 assertThrows(InvalidEventException.class, () -> outbox.append(event("bad").payload("x".repeat(1024))));

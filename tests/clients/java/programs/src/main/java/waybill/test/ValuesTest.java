@@ -32,6 +32,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import waybill.AppendResult;
 import waybill.Event;
+import waybill.EventConflictException;
 import waybill.InvalidEventException;
 import waybill.Outbox;
 import waybill.RawJson;
@@ -121,12 +122,19 @@ class ValuesTest {
     @Test
     void theFakeComparesAndConsumes() {
         RecordingOutbox fake = new RecordingOutbox();
-        assertEquals(AppendResult.Status.INSERTED, fake.append(event("E")).orThrow().status());
-        assertEquals(AppendResult.Status.DUPLICATE, fake.append(event("E")).orThrow().status());
-        assertEquals("topic", fake.append(event("E").topic("")).differingColumn());
-        assertThrows(IllegalStateException.class, () -> fake.append(event("E").version(2)).orThrow());
+        assertEquals(AppendResult.Status.INSERTED, fake.append(event("E")).status());
+        assertEquals(AppendResult.Status.DUPLICATE, fake.append(event("E")).status());
+        List<Event> list = List.of(event("E").topic(""), event("F"));
+        assertEquals("topic", assertThrows(EventConflictException.class, () -> fake.appendAll(list)).field());
+        assertEquals(2, fake.events().size());
+        assertThrows(EventConflictException.class,
+                () -> fake.append(event("E").notBefore(Instant.parse("2100-01-01T00:00:00Z"))));
+        assertTrue(fake.consumeOnce("billing", "F", "eu"));
+        assertTrue(fake.consumeOnce("billing", "F", "us"));
+        assertFalse(fake.consumeOnce("billing", "F", "us"));
         assertTrue(fake.consumeOnce("billing", "E"));
         assertFalse(fake.consumeOnce("billing", "E"));
+        assertFalse(fake.consumeOnce("billing", "E", "eu"));
         fake.clear();
         assertEquals(List.of(), fake.events());
     }
