@@ -81,7 +81,8 @@ struct Subscription {
 /// Throws a ConfigError that names the field if a setting is invalid. It does not parse the URL in `to`.
 void require_valid(const Subscription& subscription);
 
-/// Says which existing events a new subscription gets. By default it gets none of them.
+/// Says which existing events a new subscription gets. By default it gets only those that would otherwise reach nobody:
+/// they still wait when a service with the route `subscriptions:` starts, and no other subscription has taken them.
 struct SubscriptionStart {
   enum class From { now, oldest, time };
   From from{From::now};

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "relay/running.hpp"
+#include "subscriptions/fan_out.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/health.hpp"
@@ -16,6 +17,8 @@
 
 namespace waybill {
 namespace {
+
+bool finishes_only(const RouteOptions& route) { return route.url == kHandoverUrl; }
 
 // Runs a SubscriptionRunner on a thread of its own, which starts only once the store or the configuration has a
 // subscription.
@@ -34,6 +37,15 @@ class SubscriptionThread final : public SubscriptionService {
   }
   SubscriptionThread(const SubscriptionThread&) = delete;
   SubscriptionThread& operator=(const SubscriptionThread&) = delete;
+
+  void take_waiting_events(IEventRepository& store) override {
+    const std::vector<RouteOptions>& routes = plan_.served.routes;
+    if (std::none_of(routes.begin(), routes.end(), finishes_only) || !has_readable_subscriptions(store)) return;
+    subscribed::offer_untaken_events(store, [&](const Event& event) {
+      const std::size_t place = first_match(routes, event.publish_channel, event.topic);
+      return place < routes.size() && finishes_only(routes[place]);
+    });
+  }
 
   void begin() override {
     const std::lock_guard lock(mutex_);
@@ -58,7 +70,6 @@ class SubscriptionThread final : public SubscriptionService {
     if (!thread_.joinable()) return 0;
     drain&& summary.finished.empty() && summary.store_error.empty() ? runner_->drain() : runner_->stop();
     thread_.join();
-    const auto finishes_only = [](const RouteOptions& route) { return route.url == kHandoverUrl; };
     // The route to kHandoverUrl sends nothing, but counts each event as delivered. If there is no other route, only the
     // subscriptions' counts are kept.
     if (std::all_of(plan_.served.routes.begin(), plan_.served.routes.end(), finishes_only)) summary.total = {};

@@ -15,6 +15,9 @@ class SubscriptionService {
  public:
   virtual ~SubscriptionService() = default;
 
+  /// Keeps the route `subscriptions:` from finishing events unsent only because they are older than the subscriptions
+  /// that want them. Call it before the first claim. Throws StorageError.
+  virtual void take_waiting_events(IEventRepository& /*store*/) {}
   /// Is called before the routes run.
   virtual void begin() {}
   /// Starts delivering if the store has got its first subscription. The routes' workers call it with their own

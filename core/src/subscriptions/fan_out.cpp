@@ -17,6 +17,7 @@
 #include "fan_out.hpp"
 
 #include <algorithm>
+#include <set>
 #include <unordered_set>
 
 #include "queue.hpp"
@@ -283,6 +284,45 @@ FanOutRecords records_of_fanned_out_events(Tables& tables, const std::vector<Eve
   return marks;
 }
 
+/// Returns the subscriptions that have delivered nothing yet. One with a start of its own has got what it asked for.
+std::set<Id> new_subscriptions_without_start(Transaction& txn) {
+  std::set<Id> ids;
+  txn.load_all_progress();
+  for (const SubscriptionDefinition& one : txn.catalog.all())
+    if (const SubscriptionProgress* progress = txn.progress(one.id);
+        one.start.from == SubscriptionStart::From::now && progress != nullptr && progress->delivered == 0)
+      ids.insert(one.id);
+  return ids;
+}
+
+/// Returns the marks of those events that were offered and that nobody has taken.
+FanOutRecords records_of_untaken_events(Tables& tables, const std::vector<Event>& events) {
+  Ids unoffered;
+  FanOutRecords marks = records_of_fanned_out_events(tables, events, unoffered);
+  for (auto mark = marks.begin(); mark != marks.end();)
+    mark = Recipients(mark->second).all().empty() ? std::next(mark) : marks.erase(mark);
+  return marks;
+}
+
+void offer_again(Transaction& txn, Tables::IdList ids, const std::set<Id>& subscriptions) {
+  const std::vector<Event> events = read_events_by_ids(txn.tables, {}, ids, txn.catalog.needs_payloads());
+  FanOutRecords marks = records_of_untaken_events(txn.tables, events);
+  FanOutWriter writer(txn);
+  for (const Event& event : events) {
+    const auto mark = marks.find(event.id);
+    if (mark == marks.end() || is_withdrawn(event)) continue;
+    Ids recipients;
+    txn.catalog.find_recipients(event, recipients);
+    std::erase_if(recipients, [&](Id one) { return !subscriptions.contains(one); });
+    for (const Id subscription : recipients) {
+      Recipients(mark->second).add(subscription);
+      writer.queue(subscription, event);
+    }
+    if (!recipients.empty()) writer.add_fan_out_record(event.id, std::move(mark->second));
+  }
+  writer.save();
+}
+
 }  // namespace
 
 bool has_fan_out_work(Transaction& txn) {
@@ -330,6 +370,32 @@ bool catch_up(Transaction& txn, const SubscriptionDefinition& definition) {
   progress.catch_up_cursor = more ? std::optional(events.back().id) : std::nullopt;
   if (!more) progress.catch_up_end_id.reset();
   return more;
+}
+
+void offer_untaken_events(IEventRepository& store, const std::function<bool(const Event&)>& is_unsent) {
+  constexpr std::size_t kPayloadsAtOnce = 32;
+  Catalog catalog;
+  std::set<Id> subscriptions;
+  read_txn(store, catalog, [&](Transaction& txn) { subscriptions = new_subscriptions_without_start(txn); });
+  EventFilter waiting;
+  waiting.statuses = {Status::pending, Status::in_progress, Status::failed};
+  Page page{kMaxFanOutEvents, false, std::nullopt, false};
+  for (bool more = !subscriptions.empty(); more;) {
+    std::vector<Event> events = store.query(waiting, page);
+    more = is_full(page, events);
+    if (more) page.after_id = events.back().id;
+    std::erase_if(events, std::not_fn(is_unsent));
+    FanOutRecords untaken;
+    read_txn(store, catalog, [&](Transaction& txn) { untaken = records_of_untaken_events(txn.tables, events); });
+    std::erase_if(events, [&](const Event& event) { return !untaken.contains(event.id); });
+    const Ids ids = event_ids_of(events);
+    const std::size_t at_once = std::clamp<std::size_t>(kMaxFanOutDeliveries / subscriptions.size(), 1,
+                                                        catalog.needs_payloads() ? kPayloadsAtOnce : kMaxFanOutEvents);
+    for (std::size_t done = 0; done < ids.size(); done += at_once)
+      write_txn(store, catalog, [&](Transaction& txn) {
+        offer_again(txn, Tables::IdList(ids).subspan(done, std::min(at_once, ids.size() - done)), subscriptions);
+      });
+  }
 }
 
 // Replays the events for one subscription. A finished delivery is queued again, a dead one is retried, and any other is

@@ -14,6 +14,8 @@
 // tail (SharedSubscriptionState::fan_out_cursor), the id up to which events were last read, only makes the usual case
 // quick.
 
+#include <functional>
+
 #include "transaction.hpp"
 
 namespace waybill::subscribed {
@@ -28,6 +30,11 @@ void enqueue_changed(Transaction& txn, Ids events);
 
 /// Queues some of the existing events for a new subscription. Returns true when there are more.
 bool catch_up(Transaction& txn, const SubscriptionDefinition& definition);
+
+/// Gives the unfinished events that no subscription has taken, and that no route will send (`is_unsent`), to the
+/// subscriptions that want them and have delivered nothing yet. Such events are older than those subscriptions, and
+/// would otherwise reach nobody. It works in short transactions, and may be repeated.
+void offer_untaken_events(IEventRepository& store, const std::function<bool(const Event&)>& is_unsent);
 
 /// Queues those of the events that the subscription wants, whether it had them or not. Returns how many.
 std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition& definition,
