@@ -20,8 +20,8 @@ waybill_sources_in(waybill_core src/runner connection_pool drain_coordinator hea
 waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups
   health holdups janitor late_cancel_detector losses manual_change route_commands search verdict late_retention
   subscription_deliveries handover)
-waybill_sources_in(waybill_core src/control known_sources operator_command_poller relay_list route_history route_state
-  source_notes)
+waybill_sources_in(waybill_core src/control known_sources operator_command_poller relay_conflicts relay_list
+  route_history route_state source_notes standby)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)

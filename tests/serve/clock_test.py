@@ -39,8 +39,11 @@ class WrongClock(unittest.TestCase):
         (self.folder / "next").replace(self.folder / "clock")
 
     def relay(self, *words, to="exec:sh taker?timeout=5m"):
+        """Its route has a name, so that relays with different programs work side by side."""
+        config = self.folder / f"relay{len(list(self.folder.glob('relay*.toml')))}.toml"
+        config.write_text(f'[[route]]\nname = "taker"\nto = "{to}"\n')
         return self.world.start(os.environ["WAYBILL_COMMAND"], "relay", "--store", "sqlite:events.db", "--order",
-                                "aggregate", "--to", to, *words,
+                                "aggregate", "--config", config, *words,
                                 env={**os.environ, **self.faked}, stderr=subprocess.DEVNULL)
 
     def taken(self):
@@ -104,7 +107,7 @@ class WrongClock(unittest.TestCase):
 
     def test_a_retried_event_is_found_behind_many_scheduled_ones_after_the_clock_is_set_back(self):
         self.world.put([event(1, max_retry_count=1)])
-        self.world.waybill("relay", "--drain", "--to", "exec:false")
+        self.world.waybill("relay", "--drain", "--to", "exec:false", status=3)
         self.world.waybill("retry", "E1", **self.faked)
         with contextlib.closing(sqlite3.connect(self.folder / "events.db")) as database, database:
             database.executemany(

@@ -49,6 +49,32 @@ class Controlled(unittest.TestCase):
             return database.execute(text, values).fetchall()
 
 
+class StandingBy(Controlled):
+    def test_a_relay_with_another_destination_is_ready_and_shown_and_takes_over_after_a_crash(self):
+        first = self.relay("--to", "exec:true", "--owner", "first")
+        eventually(lambda: self.ask("who")["relays"])
+        self.relay("--to", "stdout:", "--owner", "second", "--listen", "127.0.0.1:0")
+        port = eventually(lambda: re.search(r"on port (\d+)", (self.folder / "log").read_text()))[1]
+
+        def is_ready():
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(port))) as connection:
+                connection.request("GET", "/readyz")
+                return connection.getresponse().status == 200
+
+        eventually(is_ready)
+        self.assertRegex(self.say("who"), r"\*=stdout: +1 +stands by")
+        self.assertEqual([relay["routes"][0]["stands_by"] for relay in self.ask("who")["relays"]], [False, True])
+        told = "the relay second stands by for its route *=stdout:: the relay first takes the same events"
+        self.assertIn(told, self.say("stats"))
+        self.assertIn(told, self.say("check", status=1))
+        self.assertIn("the relay first", self.world.waybill("relay", "--to", "stdout:", "--drain", status=2).stderr)
+
+        first.kill()
+        first.wait()
+        self.put(event(1))
+        eventually(lambda: self.printed() == ["E1"])
+
+
 class Orders(Controlled):
     def all_relays_obey(self):
         relays = [self.relay("--to", "order.*=stdout:"), self.relay("--to", "order.*=stdout:", "--to", "stdout:")]
@@ -159,7 +185,6 @@ class Findings(Controlled):
 
     def test_with_the_device_profile_an_outage_is_logged_and_stored_once_and_not_at_each_probe(self):
         self.store += "?profile=device"
-        self.say("rules", "write-once=no")  # A write-once relay is listed even on a device.
         self.put(event(1))
         (self.folder / "a.toml").write_text('[[route]]\nto = "exec:./none"\nbreaker = "200ms,200ms"\n')
         self.relay("--config", "a.toml", "--listen", "127.0.0.1:0")
@@ -177,7 +202,7 @@ class Findings(Controlled):
         later = self.routes()["*"]
         self.assertEqual(later["last_error_time"], first["last_error_time"])
         self.assertGreater(later["next_try"], first["next_try"])
-        self.assertEqual(self.sql("SELECT name FROM waybill_note WHERE name = 'relays' OR name LIKE 'minutes %'"), [])
+        self.assertEqual(self.sql("SELECT name FROM waybill_note WHERE name LIKE 'minutes %'"), [])
 
 
 class History(Controlled):

@@ -21,9 +21,11 @@ waybill_test(service QUICK LIBS waybill::backends waybill_virtual_time SOURCES
   search_test.cpp
   service_fixture.cpp
   source_state_test.cpp
+  standby_test.cpp
   status_test.cpp
   succession_test.cpp
   text_test.cpp
   wait_test.cpp
+  waiting_events_test.cpp
   watched_store.cpp
   attribution_test.cpp)

@@ -2,6 +2,8 @@
 
 #include "waybill/detail/relay_list.hpp"
 
+#include <fstream>
+
 #include "service/service_fixture.hpp"
 #include "support/temp_dir.hpp"
 
@@ -52,7 +54,10 @@ TEST_CASE("relays conflict if one event could go to different destinations") {
     const std::string conflict = conflict_between(relay("a", first), relay("b", second));
     CHECK(conflict.empty() == conflict_between(relay("b", second), relay("a", first)).empty());
     CHECK(contains(cure_for_conflict(relay("a", first), relay("b", second)), "subscriptions") == !conflict.empty());
-    return conflict.empty() ? "" : conflict.substr(conflict.find(": ") + 2);
+    if (conflict.empty()) return conflict;
+    const std::size_t second_route = conflict.find("route ") + 6;
+    return conflict.substr(conflict.rfind(' ') + 1) + " and " +
+           conflict.substr(second_route, conflict.find(": ") - second_route);
   };
   CHECK(diverge({{"*", "billing"}}, {{"*", "mail"}}) == "*=billing and *=mail");
   CHECK(diverge({{"order.*", "billing"}}, {{"*.paid", "mail"}}) == "order.*=billing and *.paid=mail");
@@ -99,6 +104,22 @@ TEST_CASE_METHOD(WatchedStore,
   CHECK(listed_relays(*store).at(0).running);
   traits.file = folder.path();
   CHECK_FALSE(listed_relays(*store).at(0).running);
+}
+
+TEST_CASE_METHOD(ServiceFixture, "a relay on a SQLite file does not run on a copy of it in the same directory") {
+  const TempDir folder;
+  for (const char* name : {"shop.db", "copy.db"}) std::ofstream(folder.path() / name).put('x');
+  traits.file = folder.path() / "shop.db";
+  RelayService service(options, connectors);
+  service.open();
+  const auto runs_on = [&](const char* name) {
+    StoreTraits seen = traits;  // The relay's threads read the original.
+    seen.file = folder.path() / name;
+    ConnectionWithTraits viewer(watched.connect(), std::move(seen));
+    return listed_relays(viewer).at(0).running;
+  };
+  CHECK(runs_on("shop.db"));
+  CHECK_FALSE(runs_on("copy.db"));
 }
 
 TEST_CASE_METHOD(ServiceFixture, "a relay warns once of each running relay that it conflicts with") {

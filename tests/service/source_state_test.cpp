@@ -40,7 +40,8 @@ TEST_CASE_METHOD(ServiceFixture,
   CHECK(unread().at(0).since.has_value());
   RelayService service(options, connectors);
   service.start();
-  CHECK(eventually([&] { return unread().empty(); }));
+  CHECK(eventually([&] { return !unread().empty() && unread().at(0).status == SourceState::Status::up; }));
+  CHECK(calls.count("write sources") == 2);  // The start has taken back that the source is unread.
 }
 
 TEST_CASE_METHOD(WatchedStore, "a configured source that was never read is reported as a problem at once") {

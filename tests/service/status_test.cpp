@@ -9,7 +9,7 @@
 namespace waybill::test {
 
 TEST_CASE_METHOD(ServiceFixture,
-                 "to spare flash storage, a relay records only its routes, and no registration or history") {
+                 "to spare flash storage, a relay records only its routes, its start and its end, and no history") {
   traits.spares_flash = true;
   append_numbered({"e1"});
   RelayService service(options, connectors);
@@ -18,7 +18,8 @@ TEST_CASE_METHOD(ServiceFixture,
     return Outcome::delivered();
   };
   CHECK(service.run().left == 0U);
-  CHECK(calls.count("write") == calls.count("write routes"));
+  CHECK(calls.count("write relays") == 2);
+  CHECK(calls.count("write") == calls.count("write routes") + 2);
 }
 
 TEST_CASE_METHOD(ServiceFixture, "a relay warns of events that no route takes, unless it is told not to") {

@@ -195,7 +195,6 @@ TEST_CASE_METHOD(Succession,
   traits.file = folder.path();
   const BareRunner runner(*this, "bare", false);
   REQUIRE(eventually([&] { return runner.has_begun(); }));
-  CHECK(calls.count("write") == 0);
   RelayService once(options, connectors);
   once.open();
   Hold hold;
@@ -209,7 +208,7 @@ TEST_CASE_METHOD(Succession,
   CHECK(has_delivered(8));
   hold.release();
   CHECK(has_delivered(10));
-  CHECK(log.count("claims events as usual while a relay that is not listed runs") == 1);
+  CHECK(log.count("claims events as usual while bare runs") == 1);
 }
 
 TEST_CASE_METHOD(Succession,
@@ -230,22 +229,11 @@ TEST_CASE_METHOD(Succession, "a standalone RelayRunner that may not write metada
   CHECK(log.count("showing this relay to others") == 1);
 }
 
-class ConnectionWithTraits final : public ForwardingRepository {
- public:
-  ConnectionWithTraits(std::unique_ptr<IEventRepository> connection, StoreTraits own)
-      : ForwardingRepository(std::move(connection)), own_(std::move(own)) {}
-
-  [[nodiscard]] StoreTraits store_traits() const override { return own_; }
-
- private:
-  StoreTraits own_;
-};
-
-TEST_CASE_METHOD(Succession, "a relay that spares flash storage is shown as running even without any delivery") {
+TEST_CASE_METHOD(Succession, "a relay on a file that the list lacks is shown as running even without any delivery") {
   const TempDir folder;
   traits.file = folder.path();
-  traits.spares_flash = true;
   options.write_once = false;
+  calls.fail("write relays", ErrorCode::full);
   const auto status = [this](const std::string& name_in_file) {
     StoreTraits seen = traits;  // The relay's threads read the original.
     seen.name_in_file = name_in_file;
@@ -267,11 +255,13 @@ TEST_CASE_METHOD(Succession,
                  "a write-once relay falls back to claims while an unregistered relay runs on the same file") {
   const TempDir folder;
   traits.file = folder.path();
-  traits.spares_flash = true;
+  calls.fail("write relays", ErrorCode::full);
   ServiceOptions claiming = options;
   claiming.write_once = false;
   RelayService unlisted(claiming, connectors);
   unlisted.open();
+  let_pass();
+  calls.on("write relays", {});
   RelayService once(options, connectors);
   once.start();
   (void)plain->append(make_events("e", 10));

@@ -153,7 +153,7 @@ void WatchedStore::record_routes(const std::vector<std::string>& patterns) {
 void WatchedStore::list_relay(const std::string& owner, const std::string& pattern, const std::string& members) {
   relays_ += (relays_.empty() ? R"({"id":)" : R"(,{"id":)") + std::to_string(++relay_ids_) + R"(,"owner":")" + owner +
              R"(","renewed":")" + format_time(clock->now()) + R"(","routes":[{"workers":1,"pattern":")" + pattern +
-             R"("}])" + members + "}";
+             R"(","route":")" + pattern + "=test:" + R"("}])" + members + "}";
   plain->set_note("relays", "[" + relays_ + "]");
 }
 

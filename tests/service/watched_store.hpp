@@ -13,6 +13,7 @@
 #include "waybill/backends/memory.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/error.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/store.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -39,6 +40,18 @@ class StoreCalls {
   mutable std::mutex mutex_;
   std::map<std::string, int> counts_;
   std::map<std::string, std::function<void()>> actions_;
+};
+
+/// A connection that says other things of its store than the rest do.
+class ConnectionWithTraits final : public ForwardingRepository {
+ public:
+  ConnectionWithTraits(std::unique_ptr<IEventRepository> connection, StoreTraits own)
+      : ForwardingRepository(std::move(connection)), own_(std::move(own)) {}
+
+  [[nodiscard]] StoreTraits store_traits() const override { return own_; }
+
+ private:
+  StoreTraits own_;
 };
 
 /// Returns the text of the ConfigError that the call throws, or `accepted`.

@@ -200,8 +200,8 @@ struct CommandResult {
 /// Changes nothing if a name is unknown. Once a pause has returned, no relay begins another batch for its destinations.
 CommandResult apply_command(IEventRepository& store, const DestinationCommand& command);
 
-/// Returns whether a running relay is listed; a process that only consumes is none. Relays with `profile=device` and
-/// short drains deliver without being listed.
+/// Returns whether a running relay is listed; a process that only consumes is none. A program that calls Relay::step()
+/// itself delivers without being listed.
 [[nodiscard]] bool is_relay_listed(IEventRepository& store);
 
 }  // namespace waybill

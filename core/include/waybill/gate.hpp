@@ -94,7 +94,10 @@ class Gate {
   void set_paused(bool paused) noexcept { paused_ = paused; }
   /// The same for `waybill pause`, so that neither pause lifts the other. Returns whether that has changed.
   bool set_paused_by_operator(bool paused) noexcept { return paused_by_operator_.exchange(paused) != paused; }
-  [[nodiscard]] bool is_paused() const noexcept { return paused_ || paused_by_operator_; }
+  /// The same while another relay sends the route's events elsewhere. The relay then holds none of its partitions.
+  void set_standing_by(bool stands_by) noexcept { stands_by_ = stands_by; }
+  [[nodiscard]] bool stands_by() const noexcept { return stands_by_; }
+  [[nodiscard]] bool is_paused() const noexcept { return paused_ || paused_by_operator_ || stands_by_; }
   /// A window says whether its deliveries take so long that it takes hardly any event ahead. Such work is shared among
   /// relays by claims, and not by partitions. Like a pause, it holds for this gate alone.
   void set_slow(bool is_slow) noexcept { slow_ = is_slow; }
@@ -193,6 +196,7 @@ class Gate {
   std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries_;
   std::atomic<bool> paused_{false};
   std::atomic<bool> paused_by_operator_{false};
+  std::atomic<bool> stands_by_{false};
   std::atomic<bool> slow_{false};
   std::atomic<Duration> probe_interval_{Duration{0}};
 };

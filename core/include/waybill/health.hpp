@@ -90,7 +90,7 @@ struct Problem {
     dead,            ///< Events, or the deliveries of one subscription, are not tried again by themselves.
     source_failing,  ///< A source takes nothing, or nothing from a part of its messages.
     source_lagging,  ///< A source is behind by a minute or more.
-    relay_conflict,  ///< Two relays take the same events, and differ in destination or order.
+    relay_conflict,  ///< A relay stands by for another one with another destination, or they differ in order.
     blocked,         ///< Events wait behind one of their aggregate that is dead, or waits for a time.
     stale_lease,     ///< A relay that seems to be gone holds events, their partition or a subscription, `until` then.
     no_route,        ///< No route takes the events.

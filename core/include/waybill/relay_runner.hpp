@@ -60,7 +60,8 @@ struct RunSummary {
   bool stuck{false};         ///< a delivery did not end within the shutdown deadline, and was interrupted
 };
 
-/// It follows the store's rules and the operators' pauses, and shows itself to write-once relays.
+/// It follows the store's rules and the operators' pauses, and is in the store's list of relays. It stands by for a
+/// route whose events a running relay takes by a route of another name; a drain throws ConfigError instead.
 ///
 /// Owns its workers. run() blocks; stop() may come from any thread. After a run that is `stuck` the destructor waits
 /// for the delivery and records it; a process that wants to end at once sets `on_stuck`, and calls std::quick_exit.

@@ -1,14 +1,10 @@
 // The list of a store's relays, which is one metadata entry with a JSON object for each relay. This file reads the
-// list, finds relays whose settings conflict, and implements RelayRegistration, which keeps a relay's own entry.
+// list, and implements RelayRegistration, which keeps a relay's own entry.
 //
 // A relay that crashes leaves its entry behind, so an entry needs a sign of life. On a server, the relay renews the
 // time in `renewed`. On SQLite it instead holds a shared lock on one byte of the database's directory, at the offset of
 // its id, which the kernel releases when the process ends. Further bytes stand for the routes that are served, and for
 // relays that run without being listed. relay_registration.hpp says more.
-//
-// Two relays are "rivals" if they may take the same events, at least one of them does so without a claim (write-once),
-// and they do not share partition leases. Both could then deliver an event, so a write-once relay that finds a rival
-// goes back to claiming.
 
 #include "waybill/detail/relay_list.hpp"
 
@@ -25,17 +21,16 @@
 #include <random>
 #include <utility>
 
-#include "base/utf8.hpp"
+#include "control/relay_conflicts.hpp"
 #include "control/relay_registration.hpp"
 #include "store/json_note.hpp"
 #include "waybill/detail/hash.hpp"
-#include "waybill/routing.hpp"
 #include "waybill/version.hpp"
 
 namespace waybill {
 namespace {
 
-/// JSON with the running relays, which each renew their entry. Write-once relays find conflicting relays there.
+/// JSON with the running relays, which each renew their entry. Relays find those that they conflict with there.
 constexpr auto kRelaysNote = json_note("relays");
 constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kEntryRenewalInterval;
 constexpr std::size_t kMaxLeasesCounted = 10000;
@@ -66,12 +61,24 @@ std::optional<bool> is_directory_byte_locked(std::uint64_t byte, const std::stri
   return is_known ? std::optional(lock.l_type != F_UNLCK) : std::nullopt;
 }
 
+std::string file_name_of(const std::string& file) {
+  std::error_code error;
+  return std::filesystem::canonical(file, error).filename().string();
+}
+
 /// Returns the offset of the byte whose lock stands for a fact about the file. It is a hash that includes the file's
 /// name, since several databases may share the directory. It lies beyond all relay ids, and fits 31 bits.
 std::uint64_t lock_byte_for(const std::string& file, const std::string& fact) {
-  std::error_code error;
-  const std::string name = std::filesystem::canonical(file, error).filename().string();
-  return (1U << 30U) + 1 + detail::fnv1a(name + fact) % (1U << 29U);
+  return (1U << 30U) + 1 + detail::fnv1a(file_name_of(file) + fact) % (1U << 29U);
+}
+
+/// Tells the file from a copy in the same directory, whose list names the same relays and so the same locks.
+std::string file_tag_of(const std::string& file) { return detail::hex_digits(detail::fnv1a(file_name_of(file))); }
+
+/// Returns whether the relay of an entry without `renewed` has ended. A lock that can't be tested counts as held.
+bool is_relay_lock_gone(const nlohmann::json& entry, const std::string& file) {
+  const std::optional<bool> is_locked = is_directory_byte_locked(count_at(entry, "id"), file);
+  return is_locked && (!*is_locked || (entry.contains("file") && text_at(entry, "file") != file_tag_of(file)));
 }
 
 /// Returns the byte that relays lock while they claim without being listed.
@@ -110,6 +117,7 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
                     .started = time_at(entry, "started").value_or(Timestamp{})};
   for (const nlohmann::json& route : member_at(entry, "routes")) {
     relay.routes.push_back({text_at(route, "route"), text_at(route, "pattern"), count_at(route, "workers")});
+    relay.routes.back().stands_by = route.contains("stands_by");
     for (const nlohmann::json& type : member_at(route, "types"))
       if (type.is_string()) relay.routes.back().event_types.insert(type.get<std::string>());
   }
@@ -128,8 +136,7 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
   relay.partition_owner = text_at(entry, "partition_owner");
   if (const std::string order = text_at(entry, "order"); !order.empty())
     relay.ordering = order == "aggregate" ? Ordering::aggregate : Ordering::none;
-  // An entry without `renewed` belongs to a relay that holds a lock. If the lock can't be tested, it counts as held.
-  relay.is_dead = renewed ? is_relay_process_gone(entry) : !is_directory_byte_locked(relay.id, file).value_or(true);
+  relay.is_dead = renewed ? is_relay_process_gone(entry) : is_relay_lock_gone(entry, file);
   relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kRelayLostAfter);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
   return relay;
@@ -156,6 +163,7 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
     push_object(entry["routes"], {{"route", route.name},
                                   {"pattern", route.pattern},
                                   {"workers", route.workers},
+                                  {"stands_by", true, route.stands_by},
                                   {"types", route.event_types, !route.event_types.empty()}});
   for (const ListedSource& source : relay.sources)
     push_object(entry["sources"], {{"source", source.name},
@@ -178,114 +186,7 @@ void count_lease(const Event& event, Timestamp now, LeaseHolder& holder) {
   keep_earlier(holder.until, event.lock_until);
 }
 
-/// Returns the UTF-8 character that begins at `at`, or nothing at the end.
-std::string_view character_at(std::string_view text, std::size_t at) {
-  return text.substr(at, utf8::next_character(text, at) - at);
-}
-
-/// Returns whether some text matches both globs.
-bool globs_overlap(std::string_view a, std::string_view b) {
-  // A place (i, j) is reached if some text matches both the first i bytes of `a` and the first j bytes of `b`.
-  const std::size_t width = b.size() + 1;
-  std::string reached((a.size() + 1) * width, '\0');
-  reached.front() = 1;
-  for (std::size_t place = 0; place < reached.size(); ++place) {
-    if (reached[place] == 0) continue;
-    const std::string_view x = character_at(a, place / width);
-    const std::string_view y = character_at(b, place % width);
-    if (x == "*" || y == "*")  // The star either ends, or takes the other's character.
-      reached[place + x.size() * width] = reached[place + y.size()] = 1;
-    else if (!x.empty() && !y.empty() && (x == y || x == "?" || y == "?"))
-      reached[place + x.size() * width + y.size()] = 1;
-  }
-  return reached.back() != 0;
-}
-
-bool patterns_overlap(const ListedRoute& one, const ListedRoute& other) {
-  if (one.pattern.empty() || other.pattern.empty()) return false;
-  const RoutePattern a = RoutePattern::parse(one.pattern);
-  const RoutePattern b = RoutePattern::parse(other.pattern);
-  return globs_overlap(a.channel, b.channel) && globs_overlap(a.topic, b.topic);
-}
-
-bool routes_overlap(const ListedRelay& one, const ListedRelay& other) {
-  for (const ListedRoute& ours : one.routes)
-    for (const ListedRoute& theirs : other.routes)
-      if (patterns_overlap(ours, theirs)) return true;
-  return false;
-}
-
-bool types_overlap(const ListedRoute& one, const ListedRoute& other) {
-  const auto takes_all = [](const ListedRoute& route) {
-    return route.event_types.empty() || route.event_types.contains("*");
-  };
-  const auto is_others = [&](const std::string& type) { return other.event_types.contains(type); };
-  return takes_all(one) || takes_all(other) || std::any_of(one.event_types.begin(), one.event_types.end(), is_others);
-}
-
-/// Returns the route's label or URL. A program's own RelayRunner may give it any name, or none.
-std::string_view route_label_or_url(const ListedRoute& route) {
-  return std::string_view(route.name)
-      .substr(route.name.starts_with(route.pattern + "=") ? route.pattern.size() + 1 : 0);
-}
-
-/// Returns whether a route before `own` takes all the events that `foreign` could share with it.
-bool is_covered_by_earlier_route(const ListedRelay& relay, const ListedRoute& own, const ListedRoute& foreign) {
-  return std::any_of(relay.routes.data(), &own, [&](const ListedRoute& earlier) {
-    return !earlier.pattern.empty() &&
-           RoutePattern::parse(earlier.pattern).covers(RoutePattern::parse(foreign.pattern));
-  });
-}
-
-/// Names a route of each relay such that one event could take either, to different destinations, or returns "".
-std::string describe_diverging_routes(const ListedRelay& one, const ListedRelay& other) {
-  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) {
-    return a.pattern == b.pattern && a.name == b.name;
-  };
-  if (std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same)) return {};
-  for (const ListedRoute& ours : one.routes)
-    for (const ListedRoute& theirs : other.routes) {
-      if (ours.name.empty() || theirs.name.empty() || route_label_or_url(ours) == route_label_or_url(theirs)) continue;
-      if (types_overlap(ours, theirs) && patterns_overlap(ours, theirs) &&
-          !is_covered_by_earlier_route(one, ours, theirs) && !is_covered_by_earlier_route(other, theirs, ours))
-        return ours.name + " and " + theirs.name;
-    }
-  return {};
-}
-
-bool have_same_patterns(const ListedRelay& one, const ListedRelay& other) {
-  const auto is_same = [](const ListedRoute& a, const ListedRoute& b) { return a.pattern == b.pattern; };
-  return std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same);
-}
-
-bool differ_in_order(const ListedRelay& one, const ListedRelay& other) {
-  return one.ordering && other.ordering && one.ordering != other.ordering && routes_overlap(one, other);
-}
-
 }  // namespace
-
-bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
-  const bool share_partitions = one.write_once && other.write_once && one.partition_group == other.partition_group &&
-                                have_same_patterns(one, other);
-  return (one.write_once || other.write_once) && !share_partitions && routes_overlap(one, other);
-}
-
-std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
-  if (const std::string routes = describe_diverging_routes(one, other); !routes.empty())
-    return "the relays " + one.owner + " and " + other.owner +
-           " send the same events to different destinations, so each gets only a part of them: " + routes;
-  if (differ_in_order(one, other))
-    return "the relays " + one.owner + " and " + other.owner + " may deliver events out of order: only " +
-           (one.ordering == Ordering::aggregate ? one : other).owner + " has --order aggregate";
-  return {};
-}
-
-const char* cure_for_conflict(const ListedRelay& one, const ListedRelay& other) {
-  if (!describe_diverging_routes(one, other).empty())
-    return "if each destination needs all events, use `waybill subscriptions add`; if one replaces the other, stop the "
-           "old relay; if they are one and the same, give both routes the same name";
-  return "`waybill rules order=aggregate` makes all relays keep the order";
-}
 
 std::uint64_t ListedRelay::workers() const {
   std::uint64_t sum = 0;
@@ -333,12 +234,13 @@ bool is_route_lock_held(const StoreTraits& store, const std::string& pattern) {
              true;
 }
 
-RelayRegistration::RelayRegistration(ListedRelay relay, const StoreTraits& store, bool may_have_rivals)
+RelayRegistration::RelayRegistration(ListedRelay relay, const StoreTraits& store, bool may_have_rivals, Standby standby)
     : relay_(std::move(relay)),
+      standby_(std::move(standby)),
       database_file_(store.file),
       name_in_file_(store.name_in_file),
       lock_directory_fd_(open_directory_of(database_file_)),
-      may_have_conflicting_relays_(may_have_rivals) {
+      locks_until_listed_(may_have_rivals && !relay_.write_once) {
   std::array<char, 256> host{};
   if (::gethostname(host.data(), host.size() - 1) == 0) relay_.host = host.data();
   relay_.id = 1 + (std::random_device{}() >> 2);  // The id must fit a 32-bit file offset.
@@ -347,7 +249,7 @@ RelayRegistration::RelayRegistration(ListedRelay relay, const StoreTraits& store
   struct flock lock = byte_lock(F_RDLCK, relay_.id);
   if (lock_directory_fd_ >= 0 && ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock) != 0)
     ::close(std::exchange(lock_directory_fd_, -1));
-  if (may_have_conflicting_relays_ && !must_be_listed()) set_unlisted_relay_lock(F_RDLCK);
+  set_unlisted_relay_lock(F_RDLCK);
   set_served_route_locks(F_RDLCK);
   initial_entry_ = relay_;
 }
@@ -363,6 +265,7 @@ void RelayRegistration::set_served_route_locks(short type) const {
 }
 
 void RelayRegistration::set_unlisted_relay_lock(short type) const {
+  if (!locks_until_listed_ || lock_directory_fd_ < 0) return;
   struct flock lock = byte_lock(type, lock_byte_of_unlisted_relays(database_file_));
   ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock);
 }
@@ -403,30 +306,67 @@ bool RelayRegistration::register_or_renew(IEventRepository& store, std::vector<L
   relay_.sources = std::move(sources);
   const Timestamp now = store.now();
   const bool joins = !relay_.running;
-  // A drain registers late, and the leases that it has taken until then must not look like those of a predecessor.
+  // A relay may fail to register at first, and the leases that it has taken until then must not look like those of a
+  // predecessor.
   if (joins) relay_.started = now - (steady_time() - constructed_at_);
-  nlohmann::json own = relay_entry(relay_);
-  if (must_renew_entry()) set_members(own, {{"renewed", now}, {"pid_space", process_id_namespace()}});
   bool was_listed = false;
-  kRelaysNote.edit(store, [&](nlohmann::json& entries) {
+  std::optional<ListedRelay> decided;
+  const auto put_own_entry = [&](nlohmann::json& entries) {
+    other_relays_.clear();
+    for (const nlohmann::json& entry : entries) other_relays_.push_back(parse_relay_entry(entry, database_file_, now));
+    nlohmann::json own = relay_entry(decided.emplace(standby_.decide(relay_, other_relays_)));
+    if (must_renew_entry())
+      set_members(own, {{"renewed", now}, {"pid_space", process_id_namespace()}});
+    else
+      set_members(own, {{"file", file_tag_of(database_file_)}});
     nlohmann::json kept = nlohmann::json::array();
     was_listed = false;
-    other_relays_.clear();
+    auto other = other_relays_.cbegin();
     for (const nlohmann::json& entry : entries) {
-      const bool is_own = count_at(entry, "id") == relay_.id;
+      const ListedRelay& listed = *other++;
+      const bool is_own = listed.id == relay_.id;
       was_listed = was_listed || is_own;
       // A relay that joins removes the entries of lost relays, as their successor. A process without routes only
       // consumes, so it removes only the entries of others without routes.
-      const bool replaces = joins && (!relay_.routes.empty() || member_at(entry, "routes").empty());
-      const bool runs = !is_own && other_relays_.emplace_back(parse_relay_entry(entry, database_file_, now)).running;
-      if (is_own || !replaces || runs) kept.push_back(is_own ? own : entry);
+      const bool replaces = joins && (!relay_.routes.empty() || listed.routes.empty());
+      if (is_own || !replaces || listed.running) kept.push_back(is_own ? own : entry);
     }
     if (!was_listed) kept.push_back(own);
     entries = std::move(kept);
-  });
-  if (joins && may_have_conflicting_relays_ && !must_be_listed()) set_unlisted_relay_lock(F_UNLCK);
+  };
+  try {
+    kRelaysNote.edit(store, put_own_entry);
+  } catch (const StorageError& error) {
+    // A full store is emptied only by delivering, and an account may lack the right to write the list. Such a relay
+    // goes by what it has read.
+    if (decided && (error.code() == ErrorCode::full || !waiting_helps(error.code()))) standby_.apply(*decided);
+    throw;
+  }
+  if (joins) set_unlisted_relay_lock(F_UNLCK);
   relay_.running = true;
+  standby_.apply(*decided);
   return !was_listed;
+}
+
+void RelayRegistration::look_for_holders(IEventRepository& store, bool is_drain) {
+  std::vector<ListedRelay> list;
+  try {
+    list = listed_relays(store);
+  } catch (const StorageError& error) {
+    if (waiting_helps(error.code())) throw;  // An account without access to the notes can deliver all the same.
+  }
+  const ListedRelay decided = standby_.decide(relay_, list);
+  if (is_drain) require_no_holder();
+  standby_.apply(decided);
+}
+
+void RelayRegistration::require_no_holder() const {
+  if (const std::string reason = standby_.reason(); !reason.empty())
+    throw ConfigError(reason + ", and would miss those that this drain delivers -> " + kCureForDivergingRoutes);
+}
+
+bool RelayRegistration::may_take_over(IEventRepository& store) {
+  return stands_by() && standby_.frees_a_route(standby_.decide(relay_, listed_relays(store)));
 }
 
 void RelayRegistration::unregister(IEventRepository& store) const {
@@ -454,10 +394,10 @@ std::vector<std::string> RelayRegistration::new_conflicts() {
     if (!other.running || other.id == relay_.id ||
         std::count(reported_conflicts_.begin(), reported_conflicts_.end(), other.id) != 0)
       continue;
-    const std::string conflict = conflict_between(relay_, other);
+    const std::string conflict = conflict_of_order(relay_, other);
     if (conflict.empty()) continue;
     reported_conflicts_.push_back(other.id);
-    conflicts.push_back(conflict + "; " + cure_for_conflict(relay_, other));
+    conflicts.push_back(conflict + "; " + kCureForOrder);
   }
   return conflicts;
 }

@@ -6,8 +6,8 @@
 // containers, and ends with the process. On any other store, a relay renews its entry regularly.
 //
 // A write-once relay must know of every relay that may take the same events without sharing its partitions. Such a
-// conflicting relay is called a rival (see are_rivals()). A relay that stays out of the list, to spare the disk, locks
-// a further byte in order to be seen.
+// conflicting relay is called a rival (see are_rivals()). Until a relay is listed, which a full disk can prevent, it
+// locks a further byte in order to be seen.
 //
 // Listed or not, a relay on SQLite also locks a byte for each of its routes, and one for the subscriptions. So `check`
 // knows that they are served, even while nothing can be delivered.
@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "control/standby.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/store_traits.hpp"
 #include "waybill/telemetry.hpp"
@@ -33,18 +34,23 @@ class RelayRegistration {
 
   /// Of `relay`, the members from `id` to `is_dead` are not used. A relay may have rivals if it has routes on a table
   /// that can be written once.
-  RelayRegistration(ListedRelay relay, const StoreTraits& store, bool may_have_rivals);
+  RelayRegistration(ListedRelay relay, const StoreTraits& store, bool may_have_rivals, Standby standby);
   ~RelayRegistration();
   RelayRegistration(const RelayRegistration&) = delete;
   RelayRegistration& operator=(const RelayRegistration&) = delete;
 
-  /// Registers the relay, or renews its entry. Returns true if it was not listed before.
+  /// Closes the gates of the routes whose events a running relay sends elsewhere, and writes nothing. Call it before
+  /// the first claim. Throws as require_no_holder() for a drain, and StorageError if the store is away.
+  void look_for_holders(IEventRepository& store, bool is_drain);
+  /// Throws ConfigError if such a relay ran when the list was last read.
+  void require_no_holder() const;
+  [[nodiscard]] bool stands_by() const { return standby_.stands_by(); }
+  /// Returns whether a route that stands by has become free, so that register_or_renew() would take it over.
+  [[nodiscard]] bool may_take_over(IEventRepository& store);
+  /// Registers the relay or renews its entry, and decides anew which routes stand by. Returns true if it was not listed
+  /// before.
   bool register_or_renew(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error = {});
   [[nodiscard]] bool must_renew_entry() const noexcept { return lock_directory_fd_ < 0; }
-  /// Returns whether the relay must register before its first claim, even for a short drain.
-  [[nodiscard]] bool must_be_listed() const noexcept {
-    return may_have_conflicting_relays_ && (relay_.write_once || must_renew_entry());
-  }
   /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
   [[nodiscard]] std::vector<ListedRelay> conflicting_relays(IEventRepository& store) const;
   /// Returns whether a conflicting relay runs, so that this one must claim as usual, and logs each new one. It
@@ -56,8 +62,8 @@ class RelayRegistration {
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
   /// Returns the ids of the other relays that run.
   [[nodiscard]] std::vector<std::uint64_t> other_relay_ids(IEventRepository& store);
-  /// Returns its conflicts with the relays that register_or_renew() or other_relay_ids() has last read, once for each
-  /// of them.
+  /// Returns its conflicts of order with the relays that register_or_renew() or other_relay_ids() has last read, once
+  /// for each of them.
   [[nodiscard]] std::vector<std::string> new_conflicts();
   [[nodiscard]] bool is_write_once_relay() const noexcept { return relay_.write_once; }
 
@@ -66,13 +72,14 @@ class RelayRegistration {
   void set_served_route_locks(short type) const;
 
   ListedRelay relay_;
+  Standby standby_;
   ListedRelay initial_entry_;  ///< A copy from the start that never changes, so other threads may read it.
   std::string database_file_;
   std::string name_in_file_;
   std::string last_conflicting_relay_;  ///< The conflicting relay that was found last, or "".
   Duration constructed_at_{steady_time()};
   int lock_directory_fd_{-1};  ///< The descriptor that holds the lock.
-  bool may_have_conflicting_relays_;
+  bool locks_until_listed_;
   std::vector<ListedRelay> other_relays_;          ///< The list as last read, until new_conflicts() has looked at it.
   std::vector<std::uint64_t> reported_conflicts_;  ///< The ids of the relays whose conflicts have been returned.
 };

@@ -190,6 +190,7 @@ std::optional<Timestamp> Gate::next_probe(Timestamp now) {
 // Only a probe under way counts as a reason. If any exclusive pass did, the answer would change with each claim, and so
 // would the relay's partitions.
 bool Gate::may_deliver(Timestamp now) {
+  if (stands_by()) return false;
   const std::lock_guard lock(shared_->mutex);
   const Timestamp time = to_flow_time(now);
   const bool is_probing = shared_->whole().is_probing() || probe_interval() > Duration{0};

@@ -4,6 +4,8 @@
 
 #include "runner/relay_presence.hpp"
 
+#include <utility>
+
 #include "waybill/detail/store_services.hpp"
 #include "waybill/partition_lease.hpp"
 #include "write_once/shared.hpp"
@@ -53,9 +55,10 @@ bool needs_write_once_handover(IEventRepository& store, const RelayRegistration&
 }  // namespace
 
 RelayPresence::RelayPresence(const ListedRelay& relay, IEventRepository& store, const WriteOnce* write_once,
-                             LogSink log)
+                             Standby::Routes routes, LogSink log)
     : RelayRegistration(with_mode(relay, write_once), store.store_traits(),
-                        !relay.routes.empty() && store.services().write_once_table() != nullptr),
+                        !relay.routes.empty() && store.services().write_once_table() != nullptr,
+                        Standby(std::move(routes), log)),
       has_routes_(!relay.routes.empty()),
       write_once_(write_once != nullptr ? std::optional(*write_once) : std::nullopt),
       log_(std::move(log)) {
@@ -68,9 +71,14 @@ RelayPresence::~RelayPresence() {
 }
 
 // Registering removes dead relays from the list, so their partitions are freed first.
-void RelayPresence::join(IEventRepository& store, const std::function<void()>& list) {
+void RelayPresence::join(IEventRepository& store, bool is_drain, const std::function<void()>& list) {
+  if (has_routes_) look_for_holders(store, is_drain);
   if (has_routes_) free_partitions_of_dead_relays(store, log_);
   list();
+  if (is_drain && stands_by()) {  // Another relay has registered since the look.
+    unregister(store);
+    require_no_holder();
+  }
   must_await_handover_ =
       has_routes_ && store.services().write_once_table() != nullptr && needs_write_once_handover(store, *this);
 }

@@ -19,14 +19,16 @@ class RelayPresence : public RelayRegistration {
  public:
   /// `write_once` is the mode of a relay that uses it, and else nullptr. For as long as this object lives, that mode
   /// yields to conflicting relays.
-  RelayPresence(const ListedRelay& relay, IEventRepository& store, const WriteOnce* write_once, LogSink log);
+  RelayPresence(const ListedRelay& relay, IEventRepository& store, const WriteOnce* write_once, Standby::Routes routes,
+                LogSink log);
   ~RelayPresence();
   RelayPresence(const RelayPresence&) = delete;
   RelayPresence& operator=(const RelayPresence&) = delete;
 
-  /// Frees the partitions of dead relays, calls `list`, and finds out whether the relay must await a handover. `list`
-  /// must register the relay if must_be_listed(). Errors of the store are left to the first claim.
-  void join(IEventRepository& store, const std::function<void()>& list);
+  /// Finds out for which routes the relay stands by, frees the partitions of dead relays, calls `list`, and finds out
+  /// whether the relay must await a handover. `list` must register a relay that has routes. Throws as
+  /// look_for_holders(); other errors of the store are left to the first claim.
+  void join(IEventRepository& store, bool is_drain, const std::function<void()>& list);
   /// Waits until the conflicting write-once relays have noticed this relay and have given up their leases. Then it
   /// updates the rows of the events that are only in delivery records. Errors of the store are logged.
   void await_handover(const Store& served, const StopFlag& stop) const;

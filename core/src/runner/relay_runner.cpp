@@ -6,7 +6,6 @@
 #include "control/operator_command_poller.hpp"
 #include "runner/relay_presence.hpp"
 #include "runner/runner.hpp"
-#include "waybill/detail/store_services.hpp"
 
 namespace waybill {
 
@@ -20,12 +19,11 @@ class RelayRunner::Impl : public Runner {
   void open() {
     Runner::open();
     std::vector<RouteState> states;
-    std::vector<std::shared_ptr<Gate>> gates;
     for (const Route* route : served_routes_) {
       states.push_back({route->pattern, route->name});
-      gates.push_back(route->gate);
+      gates_.push_back(route->gate);
     }
-    commands_.emplace(std::move(states), std::move(gates), log_);
+    commands_.emplace(std::move(states), gates_, log_);
     add_steering([this](IEventRepository& store) { return commands_->poll(store); });
     join();
   }
@@ -34,19 +32,19 @@ class RelayRunner::Impl : public Runner {
     if (!commands_) open();
     join();
     std::vector<Heartbeat::Renewal> renewals;
-    if (presence_) presence_->await_handover(Store(open_repository_), stop_flag_);
+    presence_->await_handover(Store(open_repository_), stop_flag_);
     constexpr Duration kEvery = RelayRegistration::kEntryRenewalInterval;
-    if (presence_ && presence_->must_renew_entry())
-      renewals.push_back({std::chrono::steady_clock::now() + kEvery, kEvery, [this] { register_or_renew(); }});
+    const SteadyTime now = std::chrono::steady_clock::now();
+    if (presence_->must_renew_entry()) renewals.push_back({now + kEvery, kEvery, [this] { register_or_renew(); }});
+    if (presence_->stands_by()) renewals.push_back({now, Standby::kLookInterval, [this] { take_over_if_free(); }});
     RunSummary summary = Runner::run(renewals);
     if (!lingers()) leave();
     return summary;
   }
 
  private:
-  // Relays must know of each other only on a table that supports write-once delivery.
   void join() {
-    if (presence_ || store_->services().write_once_table() == nullptr) return;
+    if (presence_) return;
     ListedRelay relay{.owner = options_.relay.claim.owner,
                       .lease = options_.relay.claim.lease,
                       .serves_subscriptions = false,
@@ -55,15 +53,30 @@ class RelayRunner::Impl : public Runner {
                       .ordering = ordering_};
     for (const Route* route : served_routes_)
       relay.routes.push_back({route->name, route->pattern.to_string(), options_.workers[relay.routes.size()]});
-    presence_.emplace(relay, *store_, store_->write_once(), log_).join(*store_, [this] {
-      if (presence_->must_be_listed()) register_or_renew();
-    });
+    presence_.emplace(relay, *store_, store_->write_once(),
+                      Standby::Routes{gates_, [this] { idle_workers().wake_all(); }}, log_);
+    try {
+      presence_->join(*store_, options_.drain, [this] { register_or_renew(); });
+    } catch (const std::exception&) {
+      leave();
+      throw;
+    }
   }
 
   // The runner delivers even if it may not write the list.
   void register_or_renew() try {
     (void)presence_->register_or_renew(*store_, {});
   } catch (const std::exception& error) {
+    warn(error);
+  }
+
+  void take_over_if_free() try {
+    if (presence_->may_take_over(*store_)) register_or_renew();
+  } catch (const std::exception& error) {
+    warn(error);
+  }
+
+  void warn(const std::exception& error) {
     if (std::exchange(last_warning_, error.what()) != error.what())
       log_(LogLevel::warning, "showing this relay to others: " + last_warning_);
   }
@@ -75,8 +88,10 @@ class RelayRunner::Impl : public Runner {
       // The entry will count as lost.
     }
     presence_.reset();
+    for (const auto& gate : gates_) gate->set_standing_by(false);  // The program may use its gates again.
   }
 
+  std::vector<std::shared_ptr<Gate>> gates_;
   std::optional<OperatorCommandPoller> commands_;
   std::optional<RelayPresence> presence_;
   std::string last_warning_;

@@ -4,7 +4,7 @@
 //
 // Each kind of work has a ThrottledTask, which runs only if it was requested and its pause is over. want() requests it,
 // want_in() also sets the remaining pause, and wait() returns the time until it is due. With `spares_flash`, the store
-// is on flash storage that wears, so no history is kept and only a write-once relay is listed.
+// is on flash storage that wears, so no history is kept and only a service with routes is listed.
 
 #include "service/status_writer.hpp"
 
@@ -48,7 +48,7 @@ StatusWriter::StatusWriter(Dependencies parts) : dependencies_(parts) {
   // Most drains end before anybody could ask for their status, so these tasks start late.
   for (ThrottledTask* task : {&registration_task_, &backlog_count_task_, &history_task_, &blocked_events_task_})
     task->want_in(std::chrono::seconds{2});
-  if (dependencies_.registration.must_be_listed()) registration_task_.want_in(Duration{0});
+  if (!dependencies_.routes.empty()) registration_task_.want_in(Duration{0});
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
@@ -80,6 +80,7 @@ std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken
                                 &blocked_events_task_})
       task->want();
   check_source_statuses(store);
+  check_for_free_routes(store);
   register_relay(store);
   check_expired_counts();
   write_route_states(store);
@@ -96,6 +97,7 @@ std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken
   std::optional<Duration> wait =
       sooner(sooner(route_states_task_.wait(), unroutable_check_task_.wait()), blocked_events_task_.wait());
   wait = sooner(wait, expired_counts_task_.wait());
+  if (dependencies_.registration.stands_by()) wait = sooner(wait, standby_task_.wait());
   if (store_failing_since_)
     wait = sooner(wait, kPersistentErrorThreshold / 2);  // Nothing announces the end of an error.
   if (dependencies_.spares_flash) return wait;
@@ -136,11 +138,20 @@ void StatusWriter::run_and_log_errors(ThrottledTask& task, const std::function<v
   }
 }
 
+// Has the relay's entry written at once if that takes over a route.
+void StatusWriter::check_for_free_routes(IEventRepository& store) noexcept {
+  run_and_log_errors(standby_task_, [&] {
+    if (dependencies_.registration.may_take_over(store)) registration_task_.want_in(Duration{0});
+  });
+  standby_task_.want();
+}
+
 // Adds or renews the relay's entry in the store's list of relays.
 void StatusWriter::register_relay(IEventRepository& store) noexcept {
-  if (dependencies_.spares_flash && !dependencies_.registration.is_write_once_relay()) return;
+  if (dependencies_.spares_flash && dependencies_.routes.empty()) return;
   run_and_log_errors(registration_task_, [&] {
     written_sources_ = dependencies_.sources.status();
+    if (dependencies_.registration.stands_by()) route_states_task_.want();  // This may be a takeover.
     if (dependencies_.registration.register_or_renew(store, listed_sources(written_sources_, store),
                                                      persistent_store_error_)) {
       written_routes_.clear();  // Other relays keep only the routes of those that are listed.
@@ -182,6 +193,7 @@ void StatusWriter::check_expired_counts() noexcept {
 void StatusWriter::write_route_states(IEventRepository& store) noexcept {
   run_and_log_errors(route_states_task_, [&] {
     std::vector<RouteState> routes = dependencies_.routes;
+    std::vector<RouteState> at_work;  // The views must show the routes of the holder, and not those that stand by.
     bool changed = written_routes_.empty() || closing_;
     std::map<std::string, std::uint64_t> expiries = dependencies_.sampler.expired();
     for (std::size_t at = 0; at < routes.size(); ++at) {
@@ -190,12 +202,14 @@ void StatusWriter::write_route_states(IEventRepository& store) noexcept {
         routes[at].expired = its->second - written_expired_counts_[its->first];
       if (closing_) routes[at].longest_pause = Duration{0};
       changed = changed || is_worth_writing(routes[at], written_routes_[at].destination);
+      if (!dependencies_.plan.gates[at]->stands_by()) at_work.push_back(routes[at]);
     }
-    if (!changed || routes.empty()) return;
+    if (at_work.empty() || (!changed && at_work.size() == written_route_count_)) return;
     save_routes(
-        store, routes,
+        store, at_work,
         {dependencies_.registration.id(), [&] { return dependencies_.registration.other_relay_ids(store); }, closing_});
     written_routes_ = std::move(routes);
+    written_route_count_ = at_work.size();
     written_expired_counts_ = std::move(expiries);
   });
 }

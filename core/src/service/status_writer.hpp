@@ -16,7 +16,7 @@
 namespace waybill {
 
 /// Records a relay's entry in the list of relays, the state of its routes, and their history. It also logs warnings
-/// about events that are held up or unroutable, and about other relays that may deliver the same events.
+/// about events that are held up or unroutable, and about other relays that may break the order of events.
 /// Thread-compatible.
 ///
 /// Commands such as `waybill stats` run in other processes, and can learn about a relay only from the store. But each
@@ -32,7 +32,7 @@ class StatusWriter {
     RouteSampler& sampler;
     RelayRegistration& registration;
     const SourceThreads& sources;
-    bool spares_flash{false};  ///< The service is then not listed, and keeps no history.
+    bool spares_flash{false};  ///< The service then keeps no history.
     bool is_drain{false};
   };
   explicit StatusWriter(Dependencies parts);
@@ -49,6 +49,7 @@ class StatusWriter {
 
  private:
   void run_and_log_errors(ThrottledTask& task, const std::function<void()>& work) noexcept;
+  void check_for_free_routes(IEventRepository& store) noexcept;
   void register_relay(IEventRepository& store) noexcept;
   void check_source_statuses(IEventRepository& store) noexcept;
   void check_expired_counts() noexcept;
@@ -62,6 +63,7 @@ class StatusWriter {
   const Dependencies dependencies_;
   bool closing_{false};
   std::vector<RouteState> written_routes_;  ///< The routes as last written; empty when they have to be written again.
+  std::size_t written_route_count_{0};      ///< So many of them did not stand by.
   std::vector<std::uint64_t> backlog_by_route_;  ///< The last count of each route.
   std::vector<SourceStatus> written_sources_;    ///< The sources as last written.
   RouteSamples unwritten_samples_;
@@ -76,6 +78,7 @@ class StatusWriter {
   /// Each task is given its pause between two runs. A Pacing is a multiple of the run's own duration, with a lower and
   /// an upper bound.
   ThrottledTask registration_task_{RelayRegistration::kEntryRenewalInterval};
+  ThrottledTask standby_task_{Standby::kLookInterval};
   ThrottledTask source_status_task_{std::chrono::seconds{2}};
   ThrottledTask route_states_task_{Duration{0}};
   ThrottledTask expired_counts_task_{std::chrono::seconds{5}};

@@ -64,7 +64,8 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       sampler_(routes_, *plan_.served.telemetry),
       commands_(routes_, plan_.gates, plan_.log),
       shared_route_tracker_(plan_),
-      registration_(relay_list_entry_, *store_, write_once_ ? &*write_once_ : nullptr, plan_.log),
+      registration_(relay_list_entry_, *store_, write_once_ ? &*write_once_ : nullptr,
+                    {plan_.gates, [this] { runner_->idle_workers().wake_all(); }}, plan_.log),
       sources_(plan_, drain),
       status_writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
@@ -81,7 +82,10 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   maintenance_.emplace(given.options.maintenance, plan_.served.store, traits_, plan_.log, drain, plan_.rules,
                        given.options.named, is_on_server ? background_connection_ : nullptr);
   // This comes last, so that a service that can't begin writes nothing.
-  registration_.join(*store_, [this] { status_writer_.open(*store_); });
+  registration_.join(*store_, drain, [this] {
+    subscriptions_->take_waiting_events(*store_);
+    status_writer_.open(*store_);
+  });
   rules_check_task_.run_if_due([] {});  // They have just been read.
   status_thread_.start([this](bool woken) { return update_status(woken); });
 }

@@ -47,9 +47,9 @@ StoreStatus StoreSupervisor::status() const {
   for (const RouteOptions& route : plan_.served.routes) {
     const Gate& gate = *plan_.gates[status.routes.size()];
     const DestinationState state = gate.state();
-    status.routes.push_back({route.name(), route.pattern, !state.down_since && !gate.is_down(), gate.is_paused(),
-                             gate.probe_interval() > Duration{0}, state.endpoints_paused,
-                             state.failing_since.has_value(), state.limits});
+    status.routes.push_back({route.name(), route.pattern, !state.down_since && !gate.is_down(),
+                             gate.is_paused() && !gate.stands_by(), gate.probe_interval() > Duration{0},
+                             state.endpoints_paused, state.failing_since.has_value(), state.limits});
   }
   const std::lock_guard lock(mutex_);
   if (service_) {

@@ -43,8 +43,8 @@ bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::s
   std::vector<PartitionLease::Demand> demands;
   for (std::size_t route = 0; route < lease.routes(); ++route) {
     const bool wanted = wants_partitions_of(route, now);
-    demands.push_back(
-        {wanted, busy.empty() ? Partitions{0} : busy[route], !wanted && options.gates[route]->next_time(now) <= now});
+    const bool may_probe = !wanted && !options.gates[route]->stands_by() && options.gates[route]->next_time(now) <= now;
+    demands.push_back({wanted, busy.empty() ? Partitions{0} : busy[route], may_probe});
   }
   const std::vector<int> before = held_counts(lease);
   lease.renew_routes(store, demands);

@@ -17,7 +17,10 @@ using nlohmann::ordered_json;
 ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
   ordered_json routes = ordered_json::array();
   for (const ListedRoute& route : relay.routes)
-    push_object(routes, {{"route", route.name}, {"pattern", route.pattern}, {"workers", route.workers}});
+    push_object(routes, {{"route", route.name},
+                         {"pattern", route.pattern},
+                         {"workers", route.workers},
+                         {"stands_by", route.stands_by}});
   ordered_json sources = ordered_json::array();
   for (const ListedSource& source : relay.sources)
     push_object(sources, {{"source", source.name},

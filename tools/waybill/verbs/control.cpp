@@ -45,9 +45,8 @@ Examples:
   waybill try --store sqlite:events.db 'order.*')";
 
 constexpr const char* kWhoExamples =
-    R"(A relay that ended without an orderly stop is listed as lost until another relay starts. A relay on SQLite with
-the flash-saving setting profile=device is listed only if it uses --write-once; otherwise only its leases are shown
-here. `waybill consume` is listed with its sources.
+    R"(A relay that ended without an orderly stop is listed as lost until another relay starts. A route stands by
+while another relay sends its events elsewhere. `waybill consume` is listed with its sources.
 
 Examples:
   waybill who --store sqlite:events.db
@@ -124,7 +123,8 @@ void print_relays(const RelayList& relay_list) {
     table.add({relay.owner, std::to_string(relay.workers()), std::to_string(relay_list.leases_of(relay)),
                std::string{relay.running ? "running" : "lost"} + (relay.write_once ? ", write-once" : ""),
                relay.version, relay.host, std::to_string(relay.pid), format_short(relay.started)});
-    for (const ListedRoute& route : relay.routes) table.add({"  " + route.name, std::to_string(route.workers)});
+    for (const ListedRoute& route : relay.routes)
+      table.add({"  " + route.name, std::to_string(route.workers), "", route.stands_by ? "stands by" : ""});
     for (const ListedSource& source : relay.sources) table.add({"  from " + source.name, "", "", source_state(source)});
   }
   table.print();

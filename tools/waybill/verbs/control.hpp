@@ -5,9 +5,8 @@
 
 namespace waybill::cli {
 
-/// The wording allows for relays that deliver without being listed; see is_relay_listed().
 constexpr const char* kNoRelayListedAdvice =
-    "`waybill who` lists no running relay: start one, unless an unlisted one runs (device, drain, embedded)";
+    "`waybill who` lists no running relay: start one, unless one runs on a schedule";
 
 /// Returns who runs this command, as a pause names them.
 [[nodiscard]] std::string operator_name();

@@ -18,6 +18,7 @@ struct ListedRoute {
   std::string pattern;
   std::uint64_t workers{0};
   std::set<std::string> event_types{};  ///< See RouteOptions::event_types.
+  bool stands_by{false};  ///< The relay takes none of its events, because another one sends them elsewhere.
 };
 
 /// The state of a source as its service last recorded it, a few seconds ago at most. See SourceStatus.
@@ -82,8 +83,8 @@ struct RelayList {
 /// Returns whether the relays conflict ("are rivals"): they take the same events, and one would do so without claims
 /// that the other could see, so both might deliver an event.
 [[nodiscard]] bool are_rivals(const ListedRelay& one, const ListedRelay& other);
-/// Returns why the two relays may send an event to different destinations or break its order when they run side by
-/// side. Returns an empty text if they can't. Rivals need no warning, since the write-once one claims as usual.
+/// Returns for which route one of the relays stands by, or why they may split or reorder events when they run side by
+/// side. Returns an empty text if there is neither. Rivals need no warning, since the write-once one claims as usual.
 [[nodiscard]] std::string conflict_between(const ListedRelay& one, const ListedRelay& other);
 /// Says what to do about the conflict between these two.
 [[nodiscard]] const char* cure_for_conflict(const ListedRelay& one, const ListedRelay& other);

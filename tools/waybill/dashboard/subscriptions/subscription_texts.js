@@ -149,8 +149,8 @@ export const kSubscriptionTexts = {
   nobody_has_it: ["no subscription has it", "没有订阅持有它"],
   route_done: ["Its route was done", "路由处理完毕"],
   no_relay_listed: [
-    "No running relay is listed: start one, unless an unlisted one runs (device, drain, embedded).",
-    "没有已登记且正在运行的 relay：请启动一个，除非有未登记的 relay（设备、drain 或嵌入式）在运行。",
+    "No running relay is listed: start one, unless one runs on a schedule.",
+    "没有已登记且正在运行的 relay：请启动一个，除非已有 relay 按计划定时运行。",
   ],
   only_deliveries: [
     "These failures are deliveries to subscriptions. Choose a group to see its events.",
