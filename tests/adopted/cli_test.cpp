@@ -65,7 +65,7 @@ TEST_CASE_METHOD(OnTable, "verbs list, show, count, retry and cancel the rows of
   CHECK(command.run({"show", "outbox:9"}, "table=outbox").exit_code == 1);
   CHECK(command.run({"check", "--backlog-warn", "2"}, "table=outbox").exit_code == 1);
   ok({"cancel", "outbox:1", "--reason", "not wanted"});
-  ok({"relay", "--drain", "--to", "exec:/bin/false?other=reject"});
+  CHECK(command.run({"relay", "--drain", "--to", "exec:/bin/false?other=reject"}, "table=outbox").exit_code == 3);
   CHECK(json({"stats"}).at("dead") == 2);
   CHECK(shop->rows("SELECT status, retry_count FROM outbox ORDER BY id") == Rows{"FAILED|0", "FAILED|1", "FAILED|1"});
   ok({"retry", "outbox:2"});

@@ -107,7 +107,7 @@ class PostgresTables(unittest.TestCase):
         for column, rest in (("body", [None, 1]), ("words", ["{half", "[" * 200000]), ("bytes", ["plain", None])):
             self.sql("UPDATE box SET sent = NULL")
             self.adopt(table=f"delivery_table = 'delivery_{column}'", event_payload=column, published_time="sent")
-            first, *others = self.waybill("relay", "--to", "stdout:", "--drain", statuses=(0, 1)).stdout.splitlines()
+            first, *others = self.waybill("relay", "--to", "stdout:", "--drain", statuses=(0, 3)).stdout.splitlines()
             self.assertIn(odd, first)
             self.assertEqual([json.loads(line).get("data") for line in others], rest)
         self.assertEqual(json.loads(others[-1])["data_base64"], "/wA=")
@@ -127,7 +127,7 @@ class PostgresTables(unittest.TestCase):
             self.sql("INSERT INTO box (id, kind, shape, tries) VALUES (%s, %s, %s, %s)", *row)
         self.adopt(FLAGS, event_no="id", aggregate_type="kind", event_version="shape", retry_count="tries",
                    publish_status="sent")
-        lines = self.waybill("relay", "--to", "stdout:", "--drain", statuses=(0, 1)).stdout.splitlines()
+        lines = self.waybill("relay", "--to", "stdout:", "--drain", statuses=(1, 3)).stdout.splitlines()
         self.assertEqual({json.loads(line)["id"] for line in lines}, {KEY, "a\\b"})
         for number, reason in (("0xff", "neither UTF-8 nor a UUID"), ("long", "longer than 255"), ("null", "is NULL"),
                                ("shape", "32-bit")):

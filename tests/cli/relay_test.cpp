@@ -221,7 +221,7 @@ TEST_CASE("dead events of the types named are cancelled, critical ones never") {
   }
   const ProcessResult result =
       cli.on_store({"relay", "--to", "stdout:", "--drain", "--cancel-dead", "ORDER_*", "--critical", "*_REFUNDED"});
-  CHECK(result.exit_code == 0);
+  CHECK(result.exit_code == 3);
   CHECK(result.out.empty());
   CHECK(Json::parse(cli.ok({"show", "plain", "--json"})).at("publish_status") == 4);
   CHECK(Json::parse(cli.ok({"show", "critical", "--json"})).at("publish_status") == 3);

@@ -51,7 +51,7 @@ drain = true
 )";
   const ProcessResult relay = run_routes(cli, toml, {"relay"});
   INFO(relay.err);
-  CHECK(relay.exit_code == 0);
+  CHECK(relay.exit_code == 3);
   CHECK(parse_lines(relay.out) == std::vector<Json>{{{"no", "E2"}}});
   CHECK_THAT(relay.err, Contains("1 event unroutable"));
   const Json counts = cli.stats();
@@ -125,7 +125,7 @@ TEST_CASE("stats tells an event's own failure as its route's last error, and dea
   const Cli cli;
   cli.init();
   cli.put({on_topic("E1", "a"), on_topic("E2", "b")});
-  CHECK(cli.on_store({"relay", "--drain", "--to", "a=exec:false?other=reject", "--to", "b=exec:false"}).exit_code == 0);
+  CHECK(cli.on_store({"relay", "--drain", "--to", "a=exec:false?other=reject", "--to", "b=exec:false"}).exit_code == 3);
   const Json routes = cli.stats().at("routes");
   for (const Json& route : routes) {
     CHECK(route.at("destination") == "up");

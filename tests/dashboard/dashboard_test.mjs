@@ -34,7 +34,7 @@ before(async () => {
   put([1, 2, 3, 4].map(dead));
   put([event(10, { event_payload: { text: "<img src=x onerror=alert(1)>", deep: { list: [1, { a: null }] } } })]);
   put([event(11)]);
-  waybill("relay", ["--to", "bad=exec:false", "--to", "order.*=exec:true", "--drain", "--quiet"]);
+  waybill("relay", ["--to", "bad=exec:false", "--to", "order.*=exec:true", "--drain", "--quiet"], "", 3);
   // Written by hand: numbers that JavaScript would write in another way.
   const big = JSON.stringify(event(12, { event_no: "BIG/1 é", topic: "big", event_payload: "?" }));
   waybill("put", [], big.replace('"?"', '{"n":12345678901234567890,"p":1.50}'));

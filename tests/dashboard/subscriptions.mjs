@@ -131,7 +131,7 @@ export async function receiverThatStaysDown(context) {
 export async function deadDelivery() {
   waybill("subscriptions", ["add", "books", "--to", "exec:false", "--topic", "books.*", "--attempts", "1"]);
   put([event(902, { topic: "books.due", aggregate_id: "902" })]);
-  waybill("relay", ["--drain", "--to", "books.*=subscriptions:", "--allow-destination", "exec:false"]);
+  waybill("relay", ["--drain", "--to", "books.*=subscriptions:", "--allow-destination", "exec:false"], "", 3);
   const page = await open("#/event/E902");
   await see(page, ".outlook", /dead.*has not reached books \(dead\)/);
   await inspect(page, "delivery-dead");

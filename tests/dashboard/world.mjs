@@ -33,16 +33,16 @@ writeFileSync(
     .join(""),
 );
 
-/** What the program says, when it ends well. */
-export function run(program, words, environment = {}, input = "") {
+/** What the program says, when it ends with that status. */
+export function run(program, words, environment = {}, input = "", status = 0) {
   const options = { cwd: folder, env: { ...process.env, ...environment }, input, encoding: "utf8" };
   const done = spawnSync(program, words, options);
-  assert.equal(done.status, 0, `${program} ${words.join(" ")}: ${done.stderr}`);
+  assert.equal(done.status, status, `${program} ${words.join(" ")}: ${done.stderr}`);
   return done.stdout;
 }
 
-export const waybill = (verb, words = [], input = "") =>
-  run(WAYBILL_COMMAND, [verb, "--store", "sqlite:events.db", ...words], {}, input);
+export const waybill = (verb, words = [], input = "", status = 0) =>
+  run(WAYBILL_COMMAND, [verb, "--store", "sqlite:events.db", ...words], {}, input, status);
 
 export const put = (events) => waybill("put", [], events.map((event) => JSON.stringify(event) + "\n").join(""));
 

@@ -131,7 +131,7 @@ class Export(unittest.TestCase):
         self.put(event(1, event_payload="private"))
         self.put(event(1), status=3)
         self.put(event(2), store="sqlite:events.db?max_events=1", status=None)
-        self.drain(f"http://me:hunter2@127.0.0.1:{hook.port}/?reject_on=422")
+        self.drain(f"http://me:hunter2@127.0.0.1:{hook.port}/?reject_on=422", status=3)
         errors = {attributes(span)["error.type"]: span for span in self.receiver.spans() if span.status.code == 2}
         self.assertEqual(set(errors), {"conflict", "full", "rejected"})
         self.assertIn("422", errors["rejected"].status.message)

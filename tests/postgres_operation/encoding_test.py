@@ -20,7 +20,7 @@ class Encoding(Case):
         for number, text in ("latin1", "Jos\u00e9".encode("latin-1")), ("utf8", "Jos\u00e9".encode()):
             payload = f"convert_from(decode('22{text.hex()}22', 'hex'), 'SQL_ASCII')::json"
             sql(url, f"SELECT waybill_append('{number}', 'ORDER', '{number}', 'PAID', {payload})")
-        sent = run(WAYBILL, "relay", "--store", url, "--to", "stdout:", "--drain").stdout.splitlines()
+        sent = run(WAYBILL, "relay", "--store", url, "--to", "stdout:", "--drain", status=3).stdout.splitlines()
         self.assertEqual([json.loads(line)["data"] for line in sent], ["Jos\u00e9"])
         self.assertIn("latin1", run(WAYBILL, "list", "--store", url, "--status", "dead").stdout)
 

@@ -77,7 +77,7 @@ class Case(ShopCase):
 
     def events(self, shop, *words):
         """Returns the delivered events, with their columns, in order."""
-        lines = shop.waybill("relay", "--to", "stdout:?format=event", "--drain", *words, statuses=(0, 1))
+        lines = shop.waybill("relay", "--to", "stdout:?format=event", "--drain", *words, statuses=(0, 1, 3))
         return [json.loads(line) for line in lines.splitlines()]
 
     def letters(self, mapping, status=True):

@@ -49,7 +49,7 @@ class Delivery(unittest.TestCase):
             reader.execute("BEGIN")
             reader.execute("SELECT count(*) FROM biz_outbox_event").fetchall()
             begun = time.monotonic()
-            done = world.waybill("relay", "--to", self.rejecting, "--drain", "--json", "--lease", "10m")
+            done = world.waybill("relay", "--to", self.rejecting, "--drain", "--json", "--lease", "10m", status=3)
             pages = (world.folder / "events.db-wal").stat().st_size // 4096
         return json.loads(done.stderr.splitlines()[-1])["claimed"], pages, time.monotonic() - begun
 
@@ -108,12 +108,12 @@ class Delivery(unittest.TestCase):
         self.receiver.statuses["/"] = 400
         self.world.put(event(n, n) for n in range(6))
         words = ("relay", "--to", self.rejecting, "--drain")
-        log = self.world.waybill(*words).stderr
+        log = self.world.waybill(*words, status=3).stderr
         self.assertRegex(log, "more are dead: .*; --retry spreads attempts")
         command = re.findall("6 events died; `waybill (.*)`", log)[0]
         subprocess.run([WAYBILL, *shlex.split(command)], cwd=self.world.folder, check=True, capture_output=True)
-        self.world.waybill(*words, "--fail-on-dead", status=3)
-        self.world.waybill(*words, "--fail-on-dead")
+        self.world.waybill(*words, status=3)
+        self.world.waybill(*words)  # Events that were dead before do not count.
 
     def pass_time(self):
         """Makes all failed events due; the shortest of their waits in seconds."""

@@ -55,7 +55,7 @@ class Destinations(unittest.TestCase):
         for name in ("a.b", "c"):
             self.say("subscriptions", "add", name, "--to", "exec:false", "--attempts", "1")
         self.world.put([event(1), event(2, 2)])
-        self.say("relay", "--drain", "--allow-destination", "exec:false")
+        self.say("relay", "--drain", "--allow-destination", "exec:false", status=3)
         self.assertIn("not delivered to a.b (dead), c (dead)", self.say("show", "E1"))
         self.assertNotIn("no relay or consumer", self.say("show", "E1"))
         groups = {one["subscription"]: one for one in self.world.lines("list", "--group-by", "reason")}

@@ -23,9 +23,9 @@ class WithSubscriptions(unittest.TestCase):
     def add(self, name, to, *more):
         self.say("subscriptions", "add", name, "--to", to, "--topic", name, *more)
 
-    def drain(self, *more):
+    def drain(self, *more, status=0):
         """Returns how many events went to stdout."""
-        return len(self.world.waybill("relay", "--drain", *ALLOWED, *more).stdout.splitlines())
+        return len(self.world.waybill("relay", "--drain", *ALLOWED, *more, status=status).stdout.splitlines())
 
 
 class Handover(WithSubscriptions):
@@ -42,11 +42,11 @@ class Handover(WithSubscriptions):
         self.world.put([event(number, topic=topic, aggregate_id=topic) for number, topic in enumerate(topics)])
         # The label hides the route's URL from the views.
         (self.world.folder / "relay.toml").write_text('[[route]]\nname = "hooks"\nto = "subscriptions:"\n')
-        self.assertEqual(self.drain(), 1)
+        self.assertEqual(self.drain(status=3), 1)
         self.say("subscriptions", "remove", "gone")
 
-    def drain(self, *more):
-        return super().drain("--config", "relay.toml", *more)
+    def drain(self, *more, status=0):
+        return super().drain("--config", "relay.toml", *more, status=status)
 
     def states(self):
         return [one["handover"]["state"] for one in self.world.lines("list")]
@@ -91,7 +91,7 @@ class Handover(WithSubscriptions):
         self.assertIn("its route sends nothing", self.say("send", "--again", "E4", status=1))
         answer = self.world.lines("send", "--again", "--all")[0]
         self.assertEqual((answer["queued"], answer["failed"]), (4, 2))
-        self.assertEqual(self.drain(), 1)
+        self.assertEqual(self.drain(status=3), 1)
 
     def test_subscriptions_with_problems_are_listed_first_except_in_the_full_json_list(self):
         by_name, by_trouble = ["dead", "fine", "paused", "retried"], ["dead", "paused", "retried", "fine"]

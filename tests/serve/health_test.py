@@ -60,7 +60,7 @@ class Health(unittest.TestCase):
     def test_doctor_counts_dead_deliveries_as_dead_events(self):
         self.say("subscriptions", "add", "crm", "--to", "exec:false?other=reject")
         self.world.put([event(1), event(2, 2)])
-        self.say("relay", "--drain", "--allow-destination", "exec:false")
+        self.say("relay", "--drain", "--allow-destination", "exec:false", status=3)
         self.assertEqual(self.statuses("subscriptions"), ["no_relay"])
         told = r"(?s)2 deliveries to subscription crm will not be tried again.*--subscription crm`"
         self.assertRegex(self.say("doctor", status=1), told)

@@ -184,7 +184,7 @@ class Settings(StoresTest):
 
     def test_the_warning_about_dead_events_names_their_store_in_the_retry_command(self):
         self.prepare(store("a", '[[store.route]]\nto = "exec:false?other=reject"\n') + STDOUT + store("b"), a=1, b=1)
-        done = self.call("relay", "--drain", "--fail-on-dead")
+        done = self.call("relay", "--drain")
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("store a: 1 event died; `waybill retry --config a.toml --store a --status dead`", done.stderr)
         self.assertTrue(done.stderr.endswith("\ndelivered 1, failed 1, dead 1, left 0\n"), done.stderr)

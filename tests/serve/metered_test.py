@@ -114,7 +114,7 @@ class Metered(unittest.TestCase):
                     numbers = numbers_in(request)
                     return to_empty if not numbers else 400 if bad.intersection(numbers) else 204
 
-                self.assertNotIn(REFUSES, self.drain(answer, "&reject_on=400"))
+                self.assertNotIn(REFUSES, self.drain(answer, "&reject_on=400", status=3))
                 self.assertEqual(self.fates()[:2], (18 * (at + 1), 2 * (at + 1)))
 
     def test_no_event_dies_where_only_some_servers_of_a_receiver_read_gzip(self) -> None:

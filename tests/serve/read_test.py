@@ -149,7 +149,7 @@ class ReadTest(unittest.TestCase):
         self.world.waybill("cancel", "E0")
         self.world.put([event(number, number, topic="bad" if number < 7 else "good") for number in range(4, 14)])
         self.until_sum_is(accepted=10, delivered=0, failed=0)
-        self.world.waybill("relay", "--to", "bad=exec:false?other=reject", "--to", "exec:true", "--drain")
+        self.world.waybill("relay", "--to", "bad=exec:false?other=reject", "--to", "exec:true", "--drain", status=3)
         self.until_sum_is(accepted=10, delivered=10, failed=3)
         self.world.waybill("archive", "--older-than", "0s")
         eventually(lambda: self.world.get("stats")["archived"] == 11)

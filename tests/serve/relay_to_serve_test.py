@@ -52,7 +52,7 @@ class RelayToServe(unittest.TestCase):
                 numbers = [f"{mode}-a-rather-long-number-{index}" for index in range(30)]
                 self.server.post(event(numbers[17], numbers[17], topic="another"))
                 self.world.put([event(name, name) for name in numbers])
-                self.world.waybill("relay", "--to", self.url(mode) + "&reject_on=409", "--drain")
+                self.world.waybill("relay", "--to", self.url(mode) + "&reject_on=409", "--drain", status=3)
                 stats = self.world.stats()
                 self.assertEqual((stats["by_status"]["succeeded"], stats["dead"]), (29 * (number + 1), number + 1))
                 reason = self.show(f"E{numbers[17]}", "sqlite:events.db")["fail_reason"]

@@ -102,7 +102,7 @@ class DebugLog(AtTerminal):
         for url, shown in [(f"{host}/{{topic}}?token_file=token", f"{host}/order.paid |"),
                            (f"ann:login-secret@{host}/aB3xK9mQ2vL8nP4rT7wZ?query=k%3Dquery-secret", f"{host}/***?***")]:
             log = self.world.waybill("relay", "--drain", "--to", f"http://{url}&sign_secret_file=sign&reject_on=422",
-                                     "--log-level", "debug").stderr
+                                     "--log-level", "debug", status=3).stderr
             number = re.search(rf"debug request (\d): POST \S*{re.escape(shown)}.* ce-id: E0 .*Authorization: \*", log)
             self.assertIsNotNone(number, log)
             self.assertRegex(log, rf"debug response {number[1]} after \w+: HTTP 422 .* 16 bytes: no such customer")

@@ -58,7 +58,7 @@ class Copies(InWorld):
         numbers = AWKWARD + [f"{at}{''.join(chance.sample(AWKWARD[:-1], 3))}x" for at in range(4)]
         self.world.waybill("init", store=store)
         self.world.waybill("put", store=store, stdin=lines(event(at, at, event_no=n) for at, n in enumerate(numbers)))
-        log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", store=store).stderr
+        log = self.world.waybill("relay", "--to", "exec:false?other=reject", "--drain", store=store, status=3).stderr
         self.assertNotRegex(log + self.world.waybill("list", store=store).stdout, STEERING)
         server = Server(self.world, store=store)
         for script in ("dom.js", "events/copies.js"):
@@ -148,7 +148,8 @@ class Lines(InWorld):
                 INSERT INTO domain_event_outbox (event_id) VALUES ('a\nforged\x1b[2J\x9b\u202e')""")
             store = f"sqlite:{form}?table=domain_event_outbox"
             self.world.waybill("init", store=store)
-            log = self.world.waybill("relay", "--to", "stdout:", "--drain", "--log-format", form, store=store).stderr
+            log = self.world.waybill("relay", "--to", "stdout:", "--drain", "--log-format", form, store=store,
+                                     status=3).stderr
             self.assertIn("forged", log)
             self.assertNotIn("\nforged", log)
             self.assertNotRegex(log, STEERING)

@@ -100,7 +100,7 @@ class GoingOn(Device):
     def test_an_event_that_died_earlier_stops_blocking_once_the_unattended_settings_are_used(self) -> None:
         self.begin(f"max_events=5&{DROPS}")
         self.put(reading("poison", "alarm"), reading("behind"))
-        self.assertEqual(self.relay("--drain").wait(PATIENCE), 0)
+        self.assertEqual(self.relay("--drain").wait(PATIENCE), 3)
         self.assertEqual(self.taken(), [])
         self.world.waybill("rules", "dead-head=skip")
         self.relay(*UNATTENDED)
@@ -110,7 +110,7 @@ class GoingOn(Device):
         for flags, status in (((), 1), (UNATTENDED, 0)):
             self.begin("max_events=3")
             self.put(*({**reading(f"poison{n}"), "aggregate_id": str(n)} for n in range(3)))
-            self.assertEqual(self.relay("--drain", *flags).wait(PATIENCE), 0)
+            self.assertEqual(self.relay("--drain", *flags).wait(PATIENCE), 3)
             self.put(reading("new"), status=status)
 
 

@@ -164,7 +164,7 @@ class Jobs(unittest.TestCase):
         self.world.waybill("subscriptions", "add", "billing", "--to", "exec:false", "--attempts", "1")
         for numbers, to in (((1, 2, 3), "stdout:"), ((4,), "exec:false?other=reject")):
             self.world.put([event(number, number, create_time=f"2020-01-0{number}T12:00:00Z") for number in numbers])
-            self.world.waybill("relay", "--drain", "--to", to, "--allow-destination", "exec:false")
+            self.world.waybill("relay", "--drain", "--to", to, "--allow-destination", "exec:false", status=3)
 
     def say(self, *words):
         return self.world.waybill(*words).stdout.strip()

@@ -41,8 +41,8 @@ class Store(unittest.TestCase):
         self.waybill("put", stdin=json.dumps({"event_no": number, "aggregate_type": "ORDER", "aggregate_id": "1",
                                               "event_type": "T", "event_payload": {}}))
 
-    def deliver(self, *more):
-        out = self.waybill("relay", "--drain", *(more or ("--to", "stdout:"))).stdout
+    def deliver(self, *more, status=0):
+        out = self.waybill("relay", "--drain", *(more or ("--to", "stdout:")), status=status).stdout
         return [json.loads(line)["id"] for line in out.splitlines()]
 
     def archive(self):
@@ -140,7 +140,7 @@ class OnEachDatabase(RefusedRows):
         self.insert("same")
         self.insert(long, event_payload="1")
         self.insert("new")
-        self.assertEqual(self.deliver(), ["new"])
+        self.assertEqual(self.deliver(status=3), ["new"])
         self.assertEqual(self.sql(f"SELECT event_no, publish_status FROM {OUTBOX} ORDER BY id"),
                          [("same#3", 4), (long[:62] + "#4", 3), ("new", 2)])
         self.assertIn("conflict with the archived event", self.waybill("list", "--status", "dead", "--json").stdout)
@@ -158,7 +158,7 @@ class OnEachDatabase(RefusedRows):
                 self.assertEqual(self.deliver(*to), ["E1", "E2"] if new == "E2" else ["E3"])
                 self.archive()
         self.insert("E1", JOBS, event_payload="1")
-        self.assertEqual(self.deliver() + self.deliver(), [])
+        self.assertEqual(self.deliver(status=3) + self.deliver(), [])
         self.assertIn("conflict with the archived event", self.waybill("list", "--status", "dead", "--json").stdout)
         self.alter_as_an_orm(JOBS)
         self.assertIn("biz_message_event was altered", self.waybill("check", status=2).stdout)

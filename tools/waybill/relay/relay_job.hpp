@@ -27,8 +27,9 @@ struct RelayArguments {
   std::function<std::vector<Source>(const Session&)> sources{};
   /// The function is called when the service is open, and its result lives until the run is over. It may be empty.
   std::function<std::shared_ptr<void>(const RelayService&)> while_running{};
+  /// The function learns of a signal to stop, and how long work under way may still take. It may be empty.
+  std::function<void(Duration)> on_stop{};
   bool drain{false};
-  bool fail_on_dead{false};
   bool check_only{false};
   bool create_tables{false};
 

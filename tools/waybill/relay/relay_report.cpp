@@ -98,7 +98,7 @@ int report_relay(const Session& session, const RelayArguments& arguments, std::s
     problem = "an event has failed, and its fail_reason says why";
   else if (!drains_for_service && summary.breaker_open)
     problem = "ended with a destination down; what was not delivered is kept";
-  if (problem.empty()) return arguments.fail_on_dead && summary.total.dead > 0 ? kNotAccepted : kDone;
+  if (problem.empty()) return arguments.drain && summary.total.dead > 0 ? kNotAccepted : kDone;
   session.complain(arguments.verb, problem);
   return kFailed;
 }

@@ -53,8 +53,8 @@ as SIGTERM does and restarts it with the new file. If that file fails --check, o
 old settings. With --json the summary is one JSON object on standard error: standard output may carry events.
 
 Exit status: 0 stopped by a signal, or drained; 1 a destination or one of its addresses was down at the end of a
---drain, or is gone for good, like a closed pipe; 3 with --fail-on-dead: an event became dead. Whatever was not
-delivered is kept, also when a delivery did not end in time.
+--drain, or is gone for good, like a closed pipe; 2 a --drain would take events that a running relay sends elsewhere;
+3 an event died during a --drain. Whatever was not delivered is kept, also when a delivery did not end in time.
 
 Examples:
   waybill relay --store sqlite:events.db --to stdout:
@@ -196,7 +196,6 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   app.add_flag("--create-tables", arguments.create_tables, kCreateTablesHelp);
   app.add_flag("--drain", arguments.drain,
                "deliver the events that are due, then exit; do not wait for later retries or scheduled events");
-  app.add_flag("--fail-on-dead", arguments.fail_on_dead, "end with status 3 if an event became dead in this run");
   add_choice(app, "--order", arguments.order, "ORDER", "none|aggregate",
              "none, or aggregate: deliver the events of each aggregate in order");
   add_choice(app, "--dead-head", arguments.dead_head, "RULE", "block|skip",
