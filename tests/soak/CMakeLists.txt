@@ -14,7 +14,7 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   target_link_libraries(waybill_embedded_relay PRIVATE waybill::waybill)
   set(trial /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --waybill $<TARGET_FILE:waybill_command>
     --given-servers --lease 4 --patience 30 --pause-delay 1)
-  add_test(NAME soak.promise COMMAND ${trial} --first 24 --jobs 3)
+  add_test(NAME soak.promise COMMAND ${trial} --first 25 --jobs 3)
   set_tests_properties(soak.promise PROPERTIES TIMEOUT 1200 COST 100)
 
   # One case for each store that Debian has.

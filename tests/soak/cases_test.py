@@ -32,7 +32,7 @@ class Cases(unittest.TestCase):
         self.assertNotEqual(SETS[1], SETS[2])
 
     def test_the_cases_that_ci_runs_cover_every_factor_value(self):
-        self.assertEqual(set().union(*SETS[1][:24]), set(ALL))
+        self.assertEqual(set().union(*SETS[1][:25]), set(ALL))
 
     def test_an_invalid_case_name_is_refused_with_the_reason(self):
         for name, reason in [("oracle", "no factor"), ("sqlite,device", "second"), ("mariadb,drop", "has bounds")]:

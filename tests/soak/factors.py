@@ -31,7 +31,7 @@ FACTORS = {
     "transport": "http http-batch http-gzip exec stdout zmq-ack zmq-pub handlers sqs redis",
     "answers": "prompt long-tail",
     "incident": "calm kill freeze restart reroute reload failing outage pause cancel replay backup "
-                f"clock-back clock-forward locked-row disconnect damage {HEALTH}",
+                f"clock-back clock-forward locked-row disconnect damage conflicting-relay stopped-put {HEALTH}",
 }
 
 # Where the coverage of pairs leaves a choice, these are taken, because they are the defaults or test most.
@@ -44,15 +44,16 @@ INFEASIBLE = [
     ("new-store", "unordered", "the rules of a new store keep the order"),
     ("disconnect", "sqlite device", "a file has no connections to break"),
     ("damage", "mariadb mysql9 postgres", "a server repairs its own files"),
-    ("put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
-    ("put", "no-status deleted-at-once", "`put` is refused, since copies need not have unique numbers"),
+    ("put stopped-put", "own-ids uuid-keys two-column-keys", "`put` leaves keys and their order to the database"),
+    ("put stopped-put", "no-status deleted-at-once", "`put` is refused, since copies need not have unique numbers"),
     (f"{SOURCES} stopped-source", "uuid-keys two-column-keys no-status deleted-at-once two-filters",
      "`consume` appends as `put` does"),
     ("package", f"own-ids two-filters jobs {EXISTING_TABLES}", "the client packages write to the outbox, without ids"),
     ("package", "east-untold clock-back clock-forward", "they leave zone and clock to the database"),
-    ("snowflake", "database-ids", "a Snowflake id is the application's own"),
+    ("snowflake", "database-ids stopped-put", "a Snowflake id is the application's own"),
     ("two-filters", "own-table jobs reject drop max-bytes", "a filter needs an existing table, which has no bounds"),
-    ("two-filters", "put", "`put` does not know the column that the filters ask for"),
+    ("two-filters", "put stopped-put", "`put` does not know the column that the filters ask for"),
+    ("stopped-put", "reject drop max-bytes", "a full buffer may refuse what `put` has read"),
     ("deleted-at-once", "put-back key-reused locked-row", "no row outlives its transaction"),
     ("east-untold", "delayed", "nobody can know the zone of a due time without being told"),
     ("replay", "route", "only a subscription can be replayed"),

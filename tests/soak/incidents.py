@@ -1,5 +1,6 @@
 """What happens while producers write and relays deliver. Each incident undoes its harm before it returns."""
 
+import json
 import math
 import signal
 import time
@@ -7,9 +8,9 @@ from contextlib import ExitStack, contextmanager
 
 from health import Place, Views
 from ledger import PAUSED, RESUMED, Event, Outage, Pause, Replay, announcement_number
-from processes import BATCH, PAUSE_AFTER
-from producers import mark
-from receivers import allow_unleased_probes
+from processes import BATCH, PATIENCE, PAUSE_AFTER, Process
+from producers import Producer, mark
+from receivers import HttpReceiver, allow_unleased_probes
 
 HOUR = 3600
 BLAMING_THE_ENDPOINT = 301, 401, 410, 429  # HTTP statuses that pause an endpoint and cost no attempt
@@ -83,6 +84,33 @@ def reload(trial):
         trial.await_relays([relay])
     for reader in trial.readers:
         reader.reload()
+
+
+def conflicting_relay(trial):
+    """Somebody starts a relay with another destination, and looks at the events with a drain. Neither may get one."""
+    store, stray = trial.stores[0], HttpReceiver(trial, "stray")
+    intruder = Process(trial, "intruder", ["relay", "--config", store.config, "--to", stray.url, "--owner", "intruder"],
+                       trial.folder / "intruder.log")
+    trial.note("a relay with another destination starts")
+    intruder.start()
+
+    def stands_by():
+        relays = json.loads(trial.command(store, "who").stdout or "{}").get("relays", [])
+        return any(route["stands_by"] for relay in relays if relay["owner"] == "intruder" for route in relay["routes"])
+
+    if not trial.until(stands_by, PATIENCE, 0.3):
+        trial.complain("process", "the relay with another destination does not stand by")
+    events = trial.write(2 * BATCH)
+    if (done := trial.command(store, "relay", "--to", stray.url, "--drain")).returncode != 2:
+        trial.complain("process", f"a drain to another destination ended with {done.returncode}: {done.stderr.strip()}")
+    trial.await_delivery("beside a relay that stands by", events)
+    intruder.stop()
+
+
+def stopped_put(trial):
+    """`put` gets SIGTERM while its input is open and ends within a line. It has accepted every whole line."""
+    for number in range(2):
+        Producer(trial, trial.stores[0], f"stream{number}-", "put").stop_put_amid_a_stream()
 
 
 @contextmanager
@@ -399,7 +427,8 @@ def buried_fault(trial):
 # These are the values of the factor "incident".
 INCIDENTS = {incident.__name__.replace("_", "-"): incident for incident in (
     calm, kill, freeze, restart, reroute, reload, failing, outage, pause, cancel, replay, backup, clock_back,
-    clock_forward, locked_row, disconnect, damage, stopped_source, refusal, poison, buried_fault)}
+    clock_forward, locked_row, disconnect, damage, conflicting_relay, stopped_put, stopped_source, refusal, poison,
+    buried_fault)}
 # After these, events wait for a lease. All other cases have one so long that nothing may wait for it.
 LOSE_LEASES = {"kill", "freeze", "backup", "clock-back", "clock-forward", "locked-row", "disconnect"}
 # A long run leaves out what ends its first relay, needs a clock or settings of its own, excuses the repetition of all

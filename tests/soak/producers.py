@@ -1,9 +1,12 @@
 """Applications that write events, and note in the ledger what became of each transaction."""
 
+import fcntl
 import itertools
 import json
 import random
+import signal
 import subprocess
+import termios
 import threading
 import time
 from collections import Counter
@@ -203,6 +206,36 @@ class Producer:
         mark(events[:stored], committed=time.monotonic(), outcome="committed")
         mark(events[stored:], committed=time.monotonic(), outcome="refused" if self.store.is_file else "in doubt")
         time.sleep(0.2)
+
+    def stop_put_amid_a_stream(self):
+        """The first event has to arrive while the input only rests. The signal comes once the others are read."""
+        trial = self.trial
+        first, *others, cut = self.new_events(self.chance.randint(5, 15))
+        cut.outcome = "refused"
+        words = [trial.options.waybill, "put", "--config", self.store.config, "--json"]
+        with subprocess.Popen(words, cwd=trial.folder, env=trial.environment, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True) as put:
+            def send(events, rest=""):
+                mark(events, committing=time.monotonic(), outcome="in doubt")
+                put.stdin.write("".join(json.dumps(self.line_of(event)) + "\n" for event in events) + rest)
+                put.stdin.flush()
+
+            try:
+                send([first])
+                if not trial.until(lambda: any(trial.ledger.arrivals.get((first.number, name))
+                                               for name in trial.receivers), trial.patience()):
+                    trial.complain("process", f"{first.number} did not arrive while the input of put rested")
+                send(others, json.dumps(self.line_of(cut))[:60])
+                trial.until(lambda: not any(fcntl.ioctl(put.stdin, termios.FIONREAD, bytes(4))), PATIENCE, 0.001)
+                trial.note("put gets SIGTERM")
+                put.terminate()
+                put.wait(PATIENCE)
+            finally:
+                put.kill()
+            answer, errors = json.loads(put.stdout.read() or "{}"), put.stderr.read()
+        mark([first, *others], committed=time.monotonic(), outcome="committed")
+        if put.returncode != -signal.SIGTERM or answer.get("inserted") != 1 + len(others):
+            trial.complain("process", f"put ended with {put.returncode} at SIGTERM, and said {answer} {errors.strip()}")
 
     def put(self, lines, kill_after=None):
         start = time.monotonic()

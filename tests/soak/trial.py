@@ -1,6 +1,7 @@
 """Runs one case from an empty folder to its findings."""
 
 import json
+import math
 import os
 import random
 import re
@@ -10,6 +11,7 @@ import threading
 import time
 import traceback
 from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import audit
@@ -192,6 +194,9 @@ class Trial:
 
     def start_work(self):
         self.start_relays(self.relays)
+        if "route" not in self.receivers:  # What is older than "all" goes there now. An earlier release may skip it.
+            times = {"adding": -math.inf} | ({} if self.options.previous else {"added": -math.inf})
+            self.ledger.destinations[:] = [replace(one, **times) for one in self.ledger.destinations]
         for reader in self.readers:
             reader.start()
         self.stack.callback(self.stop_producers)
