@@ -81,6 +81,29 @@ class Binlog(Case):
         self.insert([401])
         self.assertEqual(self.drained(), list(range(402)))
 
+    @only_on("mariadb")
+    def test_a_host_whose_innodb_is_read_only_is_passed_over_for_the_next_of_the_url(self):
+        writer = self.url()
+        self.insert([1])
+        reader = new_server(self.stack).start()
+        self.use(reader)
+        reader.stop()
+        reader.start("--innodb-read-only")
+        events = self.drain(MEMORY, "--from", writer.replace("@", f"@{reader.host},"))
+        self.assertEqual([event["event_no"] for event in events], ["E00001"])
+
+    def test_the_read_of_existing_rows_outlasts_the_servers_write_timeout(self):
+        self.use(new_server(self.stack, "--net-write-timeout=1").start())
+        for first in range(0, 600, 50):  # More than the network's buffers hold.
+            self.insert(range(first, first + 50), note="x" * 50_000)
+        status = 429
+        self.start_relay(MEMORY, answer=lambda _n: status, buffer="1MiB")
+        self.wait(lambda: self.sql("SELECT 1 FROM information_schema.processlist WHERE time >= 3 AND info LIKE %s",
+                                   "SELECT%outboxevent%"), "a query that has waited for its reader")
+        status = 200
+        self.wait_for(range(600))
+        self.assertEqual(len(self.arrived), 600)
+
     def test_purged_log_is_a_loss_and_what_is_left_is_read(self):
         self.drain()
         self.insert([1, 2])

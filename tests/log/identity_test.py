@@ -47,6 +47,20 @@ class Identity(ShardCase):
         self.assertEqual(len({event["event_no"] for event in events}), 100)
         self.assertEqual([sql("SELECT id FROM shop") for sql in sessions], [[], []])
 
+    def test_equal_numbers_of_two_databases_are_two_events_unless_they_are_random_uuids(self):
+        urls = []
+        for cents in 100, 200:
+            self.database += "x"
+            self.use(self.server)
+            for number, payload in ("PLACED:17", 1), ("PAID:17", cents), ("0b9e5a1c-52f3-4d0e-9a57-6c1f0e8d2b44", 2):
+                self.sql("INSERT INTO outboxevent VALUES (%s, 'Order', '17', 'Paid', %s)",
+                         number, f'{{"n": {payload}}}')
+            urls.append(self.url())
+        self.assertEqual([sorted(event["event_payload"]["n"] for event in self.drain(FILE, "--from", url))
+                          for url in urls], [[1, 2, 100], [1, 200]])
+        self.assertEqual(self.drained(slot="another"), [])
+        self.assertIn("seen before 3, kept as dead 0", self.said)
+
     def test_the_inbox_does_not_treat_equal_ids_from_two_shards_as_duplicates(self):
         self.create("shop_1", "shop_2")
         self.write("shop_1", [1])

@@ -2,7 +2,7 @@
 
 import unittest
 
-from case import FILE, MEMORY, Case, new_server, only_on
+from case import FILE, KIND, MEMORY, Case, new_server, only_on
 
 COLUMNS = "id text NOT NULL, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text, payload jsonb"
 REVERSED = ", ".join(reversed(COLUMNS.split(", ")))
@@ -156,8 +156,82 @@ class Children(Case):
         self.assertIn("the log lacks the column payload", self.said)
 
 
+def attach(table, kind):
+    return f"ALTER TABLE outboxevent ATTACH PARTITION {table} FOR VALUES IN ('{kind}')"
+
+
+def loaded(table, number, kind):
+    return f"CREATE TABLE {table} (LIKE outboxevent)", row(number, kind, table), attach(table, kind)
+
+
+@only_on("postgres")
+class Attached(Case):
+    """The publication is the source's own, so the log lacks what a table got before it became a partition."""
+
+    def create_outbox(self):
+        self.sql.each(parted("outboxevent"), partition("a"))
+
+    def test_rows_of_an_attached_table_wait_for_an_answer_and_are_then_sent_once(self):
+        self.drain(MEMORY)
+        self.sql.each(*loaded("alone", 1, "b"), row(2, "b"),
+                      "BEGIN", *loaded("at_once", 3, "c"), row(4, "c"), "COMMIT", *loaded("old", 5, "d"),
+                      "CREATE TABLE middle (LIKE outboxevent) PARTITION BY LIST (id)",
+                      "CREATE TABLE deep PARTITION OF middle DEFAULT", row(6, "e", "middle"), attach("middle", "e"))
+        self.assertEqual(self.drained(MEMORY), [2, 4])
+        self.assertEqual(self.drained(MEMORY), [])
+        for name in "alone", "at_once", "old", "deep":
+            self.assertIn(f"own_tables=public.{name}", self.said)
+        self.assertEqual(self.drained(MEMORY, own_tables="alone,at_once,deep", other_tables="old"), [1, 3, 6])
+        self.assertEqual(self.drained(MEMORY, own_tables="*"), [])
+        self.assertNotIn("warning", self.said)
+
+    def test_check_fails_while_the_rows_of_an_attached_table_wait(self):
+        relay = self.start_relay(FILE, tables="outbox*")
+        self.sql(row(1))
+        self.wait_for([1])
+        self.sql.each(*loaded("bulk", 2, "b"))
+        self.wait(lambda: "own_tables=public.bulk" in self.waybill("check", "--store", FILE, status=None).stdout)
+        self.stop(relay)
+        self.start_relay(FILE, tables="outbox*", own_tables="bulk*")
+        self.wait_for([2])
+        self.sql.each(*loaded("bulk_2", 3, "c"))
+        self.wait_for([3])
+        self.assertEqual(self.arrived, [1, 2, 3])
+
+    def test_nothing_is_asked_about_tables_attached_empty_or_before_the_first_start(self):
+        self.sql.each(*loaded("early", 1, "b"))
+        self.assertEqual(self.drained(), [1])
+        self.assertNotIn("own_tables", self.said)
+        with self.server.session(self.database) as older:
+            older.each("BEGIN", "SELECT pg_current_xact_id()")
+            self.sql.each(partition("c"), "BEGIN", "CREATE TABLE prompt (LIKE outboxevent)", attach("prompt", "d"),
+                          "COMMIT", "CREATE TABLE empty (LIKE outboxevent)", attach("empty", "e"), row(2, "e"))
+            older.each(row(3, "c"), row(4, "d"), "COMMIT")
+        self.assertEqual(self.drained(), [2, 3, 4])
+        self.assertNotIn("own_tables", self.said)
+
+
 @only_on("mariadb", "mysql9")
 class Binlog(Case):
+    def test_rows_that_are_exchanged_into_a_partition_are_reported_and_a_seek_sends_them(self):
+        self.sql.each("CREATE TABLE bulk LIKE outboxevent", "ALTER TABLE outboxevent PARTITION BY RANGE COLUMNS (id) "
+                      "(PARTITION low VALUES LESS THAN ('E5'))", row(1))
+        exchange = "ALTER TABLE outboxevent EXCHANGE PARTITION `low` WITH TABLE bulk"
+        self.assertEqual(self.drained(), [1])
+        self.sql(exchange)
+        self.drain()
+        self.assertNotIn("may be lost", self.said)
+        self.sql.each(row(2, table="bulk"), exchange)
+        self.assertEqual(self.drained(), [])
+        self.assert_loss("partition low")
+        self.waybill("consume", self.url(), "--store", FILE, "--seek", "table")
+        self.assertEqual(self.drained(), [2])
+        if KIND == "mariadb":
+            self.sql.each(row(6, table="bulk"),
+                          "ALTER TABLE outboxevent CONVERT TABLE bulk TO PARTITION high VALUES LESS THAN ('F')")
+            self.drain()
+            self.assert_loss("partition high")
+
     def test_partitioned_tables_are_followed_and_create_table_as_select_is_ignored(self):
         self.sql("ALTER TABLE outboxevent PARTITION BY KEY (id) PARTITIONS 3")
         self.drain()

@@ -167,7 +167,51 @@ TEST_CASE_METHOD(ScriptedRows,
   CHECK(pending() == Numbers{"7"});
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a log row with its own event number never gets a suffix") {
+// The home of a chosen number is the table's address, a plus sign, and its source.
+TEST_CASE_METHOD(ScriptedRows, "equal chosen numbers are separate events only if they come from different tables") {
+  commit_keyed("7", "eu+one");
+  Numbers expected{"7"};
+  SECTION("other shards") {
+    commit_keyed("7", "us+two");
+    commit_keyed("7", "asia+three");
+    commit_keyed("7", "moved+two");
+    commit_keyed("7", "us+renamed");
+    expected = {"7", "7~", "7~"};
+  }
+  SECTION("after a failover") { commit_keyed("7", "standby+one"); }
+  SECTION("by a new slot") { commit_keyed("7", "eu+two"); }
+  run();
+  CHECK(pending_keys() == expected);
+  const std::vector<LogEvent> again = rows;
+  rows.insert(rows.end(), again.begin(), again.end());
+  run();
+  CHECK(pending_keys() == expected);
+  CHECK(stored(Status::failed).empty());
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a chosen number that its own table uses again for other content is a conflict") {
+  commit_keyed("E1", "eu+one", "1");
+  commit_keyed("E1", "eu+one", "2");
+  run();
+  CHECK(pending() == Numbers{"E1"});
+  CHECK(stored(Status::failed).size() == 1);
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a chosen number that was stored without a home is a repetition from any table") {
+  const bool has_inbox = GENERATE(false, true);
+  if (has_inbox) use_inbox();
+  commit_keyed("7", "orders.1");
+  commit_keyed("E1", "");
+  run();
+  commit_keyed("E2", "eu+one");
+  commit_keyed("E1", "us+two");
+  commit_keyed("E2", "eu+renamed");
+  commit_keyed("E2", "us+two");
+  run();
+  CHECK((has_inbox ? passed : pending_keys()) == Numbers{"7", "E1", "E2", has_inbox ? "E2" : "E2~"});
+}
+
+TEST_CASE_METHOD(ScriptedRows, "a log row whose number no other table can have never gets a suffix") {
   commit_keyed("7", "orders.1");
   commit_keyed("E1", "", "1");
   commit_keyed("E1", "", "2");

@@ -107,6 +107,9 @@ LogOptions read_log_options(const std::string& kind, const Url& url, const OpenC
   options.model = chosen_table(given.text("table"), context.table, given.text("layout")).value_or(own_table_model());
   options.reads_existing_rows = given.text("existing") != "skip" && !options.model.skip_existing;
   options.database = database_in(url);
+  options.address = url.host + ':' + std::to_string(url.port.value_or(0));
+  for (const char* name : {"host", "port", "socket"})
+    if (const std::string* value = url.option(name)) options.address += ' ' + *value;
   options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model, given.text("tables"));
   const std::string& slot = options.slot;
   if (slot.empty() || slot.size() > kMaxSlotNameLength || slot.find_first_not_of(kSlotCharacters) != std::string::npos)

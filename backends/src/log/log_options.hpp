@@ -20,6 +20,7 @@ struct LogOptions {
   std::string publication{};       ///< Only PostgreSQL has one.
   bool reads_existing_rows{true};  ///< Whether the first start delivers the rows that the table already has.
   std::string database{};
+  std::string address{};  ///< The server's hosts and ports, or its socket, as the URL has them.
 };
 
 /// Returns the options of a log: the common ones, its `own`, and those of the `store` that concern the connection.

@@ -39,6 +39,7 @@ void for_each_field(Position& position, Visit visit) {
       visit("attached", position.attach_xid_by_child);
   visit("rewritten", position.rewritten_relation_files), visit("bases", position.initial_skip_floors),
       visit("released", position.released_lsn);
+  visit("searched", position.searched_attachments), visit("unsent", position.children_with_unsent_rows);
 }
 constexpr std::size_t kAlwaysWrittenLineCount = 5;
 

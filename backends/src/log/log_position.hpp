@@ -134,6 +134,10 @@ struct LogPosition {
   Timestamp tables_listed_at{};  ///< When the members were first recorded, by the server's clock.
   /// PostgreSQL: the children that were tables of their own before, by OID, with the transactions that attached them.
   std::map<std::string, std::uint64_t> attach_xid_by_child{};
+  /// PostgreSQL: the recent attachments that were searched for rows which the log lacks, in the same form, and the
+  /// OIDs of the children in which such rows wait; see AttachedPartitions.
+  std::map<std::string, std::uint64_t> searched_attachments{};
+  std::set<std::string> children_with_unsent_rows{};
 
   // PostgreSQL: the tables that lag behind `log_coordinate`, each with the LSN from which its logged rows are unread.
   std::map<std::string, std::uint64_t> deferred_table_lsns{};  ///< These wait for a table read, or for the operator.

@@ -36,6 +36,14 @@ std::size_t bytes_of(const LogEvent& row) {
   return bytes;
 }
 
+/// Returns whether the number is a UUID that was made of chance or of a time (the versions 1, 4, 6 and 7). Two tables
+/// have such a number only if its row was copied, as when shards are rebalanced.
+bool is_unique_uuid(std::string_view number) {
+  const auto has = [&](std::size_t at, std::string_view any) { return any.find(number[at]) != std::string_view::npos; };
+  return number.size() == 36 && has(8, "-") && has(13, "-") && has(14, "1467") && has(18, "-") && has(19, "89abAB") &&
+         has(23, "-");
+}
+
 }  // namespace
 
 LogReader::LogReader(std::shared_ptr<remote::Connection> connection, LogOptions options, PositionKeeper keeper,
@@ -59,7 +67,7 @@ void LogReader::start(const std::string& position) {
     position_.rows_read_summary = {};
     position_.skip_floors = position_.skip_floor_set_at_micros = position_.initial_skip_floors =
         position_.followed_tables = position_.unverified_tables = {};
-    position_.unread_tables = position_.tables_without_floor = {};
+    position_.unread_tables = position_.tables_without_floor = position_.children_with_unsent_rows = {};
   }
   apply_table_options();
   if (position_.reads_existing_rows) verify_unseen_tables();
@@ -272,6 +280,11 @@ void LogReader::begin_table_read(TableRead::Snapshot snapshot, std::string gap_c
                       TableRead::ReadOptions{std::move(gap_condition), options_.reads_existing_rows, is_streaming_});
 }
 
+void LogReader::begin_part_read(TableRead::Snapshot snapshot, TableRead::Part part) {
+  table_read_.emplace(std::move(snapshot), tables_, position_,
+                      TableRead::ReadOptions{part.condition, false, is_streaming_, part});
+}
+
 void LogReader::read_table_row() {
   const auto take = [this](LogTable& table, std::span<const Value> values, MappedRow row) {
     if (table_read_fingerprints_.size() < kMaxRememberedRowHashes)
@@ -297,6 +310,7 @@ void LogReader::read_table_row() {
       !warning.empty() && !std::exchange(has_warned_of_order_, true))
     warn(warning);
   for (const std::string& name : table_read_->table_names()) position_.unread_tables.erase(name);
+  if (table_read_->part()) position_.children_with_unsent_rows.erase(table_read_->part()->child);
   table_read_.reset();
   if (is_streaming_) (void)target_end_of_log();  // Up to there, the log may have these rows too.
   std::sort(table_read_fingerprints_.begin(), table_read_fingerprints_.end());
@@ -336,7 +350,7 @@ void LogReader::add_deleted_row(const LogTable& table, std::span<const Value> va
   LogEvent& deleted = batch_.deleted.emplace_back();
   deleted.event.event_no = row.log_event.event.event_no;
   deleted.reference = reference_to(options_.settings.name, DelayedRowInfo{}, table, values, row);
-  if (row.is_numbered_by_key) deleted.home = key_namespace_of(table);
+  deleted.home = home_of(table, row);
 }
 
 /// Moves the row into the batch, and returns whether it is delayed.
@@ -345,7 +359,7 @@ bool LogReader::add_to_batch(LogTable& table, std::span<const Value> values, Map
   if (!position_.skip_floors.empty()) lower_skip_floor(table, row, written);
   if (!table.name().empty() && !position_.first_row_by_table.contains(table.name()))
     record_first_row(table.name(), sample_of(table, values, row));
-  if (row.is_numbered_by_key) row.log_event.home = key_namespace_of(table);
+  row.log_event.home = home_of(table, row);
   std::optional<DelayedRowInfo> delayed;
   if (table.has_status() && row.due_at && *row.due_at > written + kMinScheduledDelay) delayed = {*row.due_at, written};
   if (delayed || options_.settings.delete_after)
@@ -356,14 +370,21 @@ bool LogReader::add_to_batch(LogTable& table, std::span<const Value> values, Map
   return delayed.has_value();
 }
 
-const std::string& LogReader::key_namespace_of(const LogTable& table) {
+// A key's home changes when its table is emptied. A number that the application has chosen names one event for as long
+// as its table lives, so its home must outlast a failover, a rename and a new slot. No single name of a table does, so
+// it has two: where the table is, and which source follows it.
+std::string LogReader::home_of(const LogTable& table, const MappedRow& row) {
+  if (!row.is_numbered_by_key && is_unique_uuid(row.log_event.event.event_no)) return {};
   const std::uint64_t reset_hash = detail::fnv1a(position_.last_reset_transaction) + position_.table_oid;
-  if (const std::uint64_t all = detail::fnv1a(table.name(), reset_hash); all != key_namespace_cache_.first) {
-    const auto brief = [](const std::string& text) { return detail::hex_digits(detail::fnv1a(text)).substr(9); };
-    key_namespace_cache_ = {all, brief(options_.database + ' ' + tables_.qualified_name(table.name())) + '.' +
-                                     brief(options_.settings.name + ' ' + std::to_string(reset_hash))};
-  }
-  return key_namespace_cache_.second;
+  const std::uint64_t inputs = detail::fnv1a(table.name(), reset_hash) + (row.is_numbered_by_key ? 0U : 1U);
+  if (inputs == home_cache_.first) return home_cache_.second;
+  const auto brief = [](const std::string& text) { return detail::hex_digits(detail::fnv1a(text)).substr(9); };
+  const std::string name = options_.database + ' ' + tables_.qualified_name(table.name());
+  const std::string source = options_.settings.name + ' ';
+  const std::string shard = table.name() == position_.former_single_table ? "" : table.name();
+  home_cache_ = {inputs, row.is_numbered_by_key ? brief(name) + '.' + brief(source + std::to_string(reset_hash))
+                                                : brief(options_.address + ' ' + name) + '+' + brief(source + shard)};
+  return home_cache_.second;
 }
 
 void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed) {

@@ -108,6 +108,8 @@ class LogReader : public ILogReader {
   [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }
   /// Begins to read the tables. The log is not read until that is done, unless its stream is already open.
   void begin_table_read(TableRead::Snapshot snapshot, std::string gap_condition = {});
+  /// Begins to read only these rows. Call it only while needs_table_read() is false.
+  void begin_part_read(TableRead::Snapshot snapshot, TableRead::Part part);
   /// Names the transaction to which the following rows belong. It may be called repeatedly for one transaction.
   void set_current_transaction(const std::string& transaction, Timestamp committed);
   /// Takes an inserted row, whose values are in the order given to LogTable::bind_columns(). A row with a `flaw` is
@@ -192,9 +194,8 @@ class LogReader : public ILogReader {
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
   bool add_to_batch(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);
-  /// Returns LogEvent::home, which tells apart the events whose numbers are equal keys. It is a hash of the table's
-  /// name, a dot, and a hash of the source and of the table's last reset, so it changes with a TRUNCATE.
-  [[nodiscard]] const std::string& key_namespace_of(const LogTable& table);
+  /// Returns LogEvent::home, which tells apart the events of different rows that have equal numbers.
+  [[nodiscard]] std::string home_of(const LogTable& table, const MappedRow& row);
   void check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed);
   void recheck_delayed_rows();
   [[nodiscard]] bool read_to_end();
@@ -213,8 +214,8 @@ class LogReader : public ILogReader {
   std::string suspension_message_;  ///< The advice about a suspended table, for LogBatch::obstacle.
   std::size_t batch_bytes_{0};
   std::string last_returned_position_;  ///< The position of the last batch.
-  /// The cache of key_namespace_of(): a hash of its inputs, and its result.
-  std::pair<std::uint64_t, std::string> key_namespace_cache_;
+  /// The cache of home_of(): a hash of its inputs, and its result.
+  std::pair<std::uint64_t, std::string> home_cache_;
   std::string transaction_;
   Timestamp commit_time_{};
   std::uint64_t row_ordinal_{0};  ///< The number of the last row within its transaction.

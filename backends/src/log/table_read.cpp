@@ -35,8 +35,16 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
       read_options_(std::move(choice)),
       table_names_(tables.names()),
       resume_token_(position.table_read_cursor) {
-  if (!position_.reads_existing_rows)
+  if (part())
+    table_names_ = {part()->table};
+  else if (!position_.reads_existing_rows)
     std::erase_if(table_names_, [&](const std::string& name) { return !position_.unread_tables.contains(name); });
+  // The cursor of a part has the part's name behind a slash in its signature, and is valid for no other read.
+  std::string_view words = resume_token_;
+  detail::cut_word(words);
+  std::string_view child = detail::cut_word(words);
+  detail::cut_word(child, '/');
+  if (child != (part() ? part()->child : "")) resume_token_.clear();
   if (position_.fills_gap && read_options_.gap_condition.empty()) comparison_.emplace(position_.rows_read_summary);
   is_comparing_ = comparison_ && !position_.rows_read_summary.empty();
 }
@@ -91,6 +99,7 @@ void TableRead::open_table() {
     sql = table_->prepare_select_sql({});
   } else {
     order_ = table_->order();
+    if (part() && !order_.terms_hash.empty()) order_.terms_hash += '/' + part()->child;
     std::vector<std::string> conditions{"1 = 1"};
     for (const std::string& one : {table_->event_condition(), wants_all_rows_ ? "" : read_options_.gap_condition})
       if (!one.empty()) conditions.push_back("(" + one + ")");

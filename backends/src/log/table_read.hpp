@@ -29,10 +29,17 @@ class TableRead {
     std::unique_ptr<remote::Connection> connection;
     int socket;
   };
+  /// Some rows of one table, which are read in place of what the position asks for.
+  struct Part {
+    std::string table;
+    std::string condition;
+    std::string child;  ///< Its entry in LogPosition::children_with_unsent_rows.
+  };
   struct ReadOptions {
     std::string gap_condition{};         ///< An SQL condition for the rows of the gap, if the server can tell them.
     bool wants_existing_rows{true};      ///< The source does not skip existing rows.
     bool is_concurrent_with_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts.
+    std::optional<Part> part{};
   };
   using RowConsumer = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
@@ -51,6 +58,7 @@ class TableRead {
     return first_fetch_.valid() && first_fetch_.wait_for(Duration{0}) == std::future_status::timeout;
   }
   [[nodiscard]] const std::vector<std::string>& table_names() const noexcept { return table_names_; }
+  [[nodiscard]] const std::optional<Part>& part() const noexcept { return read_options_.part; }
   /// Returns the text for LogPosition::table_read_cursor.
   [[nodiscard]] const std::string& resume_token() const noexcept { return resume_token_; }
   /// Says why the rows may not be in the order of their commits. It is empty until two rows have been passed on.

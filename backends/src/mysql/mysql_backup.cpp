@@ -100,8 +100,7 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   // The check uses the URL's timeout.
   require_current(mysql::Connection(store).statements(), "'" + store.database + "'");
   mysql::Connection connection(remote::patient(remote::in_mode(store, OpenMode::read_only), remote::kDumpTimeout));
-  connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-  connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+  connection.begin_snapshot();
   BackupFacts facts{format_time(connection.now()), count_stored_events(connection.statements(), store.table), {}};
   remote::DumpWriter dump(draft, mysql::kDumpTitle, facts.taken);
   dump.write(std::string(mysql::kDumpSessionSetupSql));

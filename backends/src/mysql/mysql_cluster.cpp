@@ -101,14 +101,14 @@ std::optional<std::string> replication_source(Statements& statements) {
   return std::nullopt;
 }
 
-Finding replica_finding(const ServerVariables& facts, const std::string& source) {
+Finding replica_finding(const ServerVariables& facts, const std::string& source, bool is_read_only) {
   const std::string seen = "a replica of " + source;
   const std::string strictest = facts.text("super_read_only").empty() ? "read_only" : "super_read_only";
   const std::string advice = "SET GLOBAL " + strictest + " = ON, and in the server's configuration";
-  if (facts.text("read_only") == "OFF")
+  if (!is_read_only)
     return {Level::warning, "replication", seen + " that takes writes: a relay here repeats what one there delivers",
             advice};
-  if (facts.text(strictest) == "OFF")
+  if (facts.text(strictest) == "OFF" && !facts.is_on("innodb_read_only"))
     return {Level::ok, "replication", seen + "; administrators may write, and so may a relay with their rights",
             advice};
   return {Level::ok, "replication", seen + ", read-only", {}};
@@ -141,8 +141,10 @@ std::vector<Finding> topology_findings(Connection& connection) {
   if (connection.has_other_primaries())
     return {galera_membership_finding(facts), sync_wait_finding(facts), id_spacing_finding(facts),
             galera_conflict_finding(facts)};
-  if (const auto source = replication_source(connection.statements())) return {replica_finding(facts, *source)};
-  if (facts.is_on("log_bin") && facts.text("read_only") == "OFF") return {primary_finding(facts)};
+  const bool is_read_only = connection.is_read_only();
+  if (const auto source = replication_source(connection.statements()))
+    return {replica_finding(facts, *source, is_read_only)};
+  if (facts.is_on("log_bin") && !is_read_only) return {primary_finding(facts)};
   return {};
 }
 

@@ -127,9 +127,17 @@ unsigned Connection::refusal_under_statement_log() {
   return refused ? mysql_errno(handle_.get()) : 0;
 }
 
-// The limits are set here and not for every session, because the snapshots of a backup and of a log's source may pause
-// for long. They lock no rows, and begin without this method.
-//
+// A snapshot locks no rows, so none of the server's limits for slow statements and clients is needed. The hour only
+// ends the snapshot of a client that has frozen.
+void Connection::begin_snapshot() {
+  execute(std::string("SET net_write_timeout = 3600, wait_timeout = 3600, ") +
+          (is_mariadb(handle()) ? "max_statement_time = 0, idle_transaction_timeout = 0, "
+                                  "idle_readonly_transaction_timeout = 0"
+                                : "max_execution_time = 0"));
+  execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+  execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+}
+
 // MySQL has no limit for a client that is silent in a transaction, only wait_timeout, which would also close a
 // connection that is merely idle. So that one is shortened for the time of each transaction.
 void Connection::begin() {

@@ -31,6 +31,10 @@ class Connection final : public remote::Connection {
   /// out.
   [[nodiscard]] unsigned refusal_under_statement_log();
 
+  /// Begins a read-only transaction in a consistent snapshot, whose reader may be slow or pause for up to an hour. The
+  /// session keeps those limits, so use it for nothing else.
+  void begin_snapshot();
+
   void begin() override;
   void commit() override { end_transaction("COMMIT"); }
   void roll_back() override { end_transaction("ROLLBACK"); }

@@ -51,9 +51,9 @@ struct LogEvent {
   /// Whether the row has these values. Otherwise the event has their defaults.
   bool has_version{false};
   bool has_max_retry_count{false};
-  /// A namespace for the event's number. It is set if the number is only a primary key, which may recur in other
-  /// tables, or in this one after TRUNCATE. The part before the dot identifies the table, and the rest identifies the
-  /// source and the table's current contents.
+  /// A namespace for the event's number, or empty if no other table can have that number. For a number that is only a
+  /// key, which may also recur after TRUNCATE, it is TABLE.CONTENTS: the table, and the source with the table's current
+  /// contents. For any other number it is ADDRESS+SOURCE: two names of the table, of which one may change at a time.
   std::string home{};
 };
 

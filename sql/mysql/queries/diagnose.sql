@@ -26,8 +26,9 @@ WHERE trx_started < there.moment - INTERVAL 1 MINUTE
 ORDER BY trx_started LIMIT 1
 
 -- name: write_settings
--- Whether sessions are read-only, and whether a commit waits for the disk.
-SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR /*!80000 @@transaction_read_only *//*M! @@tx_read_only */,
+-- Whether sessions are read-only, and whether a commit waits for the disk. Aurora sets only innodb_read_only.
+SELECT CONCAT(@@read_only) NOT IN ('0', 'OFF') OR @@innodb_read_only
+           OR /*!80000 @@transaction_read_only *//*M! @@tx_read_only */,
        @@innodb_flush_log_at_trx_commit IN (1, 3)
 
 -- name: server_variables

@@ -128,7 +128,9 @@ void MessageSink::append_events(std::size_t first, std::size_t count) {
   }
   for (const AppendResult& result : results) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
-    if (result.status == AppendStatus::conflict && !differs_only_by_path(first))
+    // A log's row that is read again may have had its time moved since, which DelayedEventSyncer follows.
+    const bool is_moved_row = !row_origins_.empty() && result.difference == "next_retry_time";
+    if (result.status == AppendStatus::conflict && !is_moved_row && !differs_only_by_path(first))
       refusal_reasons_[message_index_of_event_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
     else
@@ -162,15 +164,16 @@ void MessageSink::pass_unseen_to_inbox_callback() {
   std::vector<Event> passed;
   for (std::size_t at = 0; at < events().size(); ++at) {
     const NewEvent& event = events()[at];
-    std::string number = inbox_key(event);
-    retry_store_call([&] {
-      // A row's key may recur in another table, or after TRUNCATE. Its `table_epoch` tells such rows apart.
-      if (!row_origins_.empty() && !event_number_assigner().is_first_table_epoch(row_origins_[at].table_epoch))
-        number = fitted(number + row_origins_[at].table_epoch);
-    });
+    std::vector<std::string> keys;
     bool seen = false;
-    retry_store_call([&] { seen = undecorated_store_.services().is_consumed(options_.inbox, number); });
-    if (seen || !new_numbers.insert(number).second) continue;
+    retry_store_call([&] {
+      keys = {inbox_key(event)};
+      // A row's number may recur in another table, or after TRUNCATE. Its `table_epoch` tells such rows apart.
+      if (!row_origins_.empty()) keys = event_number_assigner().inbox_keys(keys.front(), row_origins_[at].table_epoch);
+      seen = std::ranges::any_of(
+          keys, [&](const std::string& key) { return undecorated_store_.services().is_consumed(options_.inbox, key); });
+    });
+    if (seen || !new_numbers.insert(keys.front()).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
     shown.create_time = event.create_time.value_or(SystemClock{}.now());

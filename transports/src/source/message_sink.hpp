@@ -117,7 +117,7 @@ class MessageSink {
   std::vector<std::size_t> message_index_of_event_;  ///< For each event, the index of its message.
   /// For each event, the part that may differ from an earlier copy.
   std::vector<PathDependentFields> path_dependent_fields_;
-  std::vector<RowOrigin> row_origins_;  ///< For each event, where its row was read. It is empty if no row has a home.
+  std::vector<RowOrigin> row_origins_;  ///< For each event, where its row was read. It is empty for messages.
   std::size_t stored_messages_{0};
 };
 

@@ -8,8 +8,14 @@
 // A stored event is the same row only if its content and its home match. A row keeps its number unless the store has
 // that number for another row. It then gets a suffix that is derived from its content and its home, so that a
 // repetition of the row gets the same suffix.
+//
+// A number that the application has chosen can recur in another shard too. Its home is the table alone, within which
+// the store decides as for any writer whether a second row is a repetition or a conflict.
 
+#include <array>
 #include <mutex>
+#include <string>
+#include <vector>
 
 #include "waybill/change_log.hpp"
 #include "waybill/detail/checked_event.hpp"
@@ -36,18 +42,24 @@ class RowEventNumberAssigner {
   /// Gives the events from `first` on, one for each origin, their numbers, and records their homes. Returns for each
   /// whether its number was still free.
   std::vector<bool> assign(detail::CheckedBatch& batch, std::size_t first, std::span<const RowOrigin> origins);
-  /// Returns whether this is the first home that the store has had, which a metadata entry records. Events of that home
-  /// need no header to name it, so a source with a single table adds none.
-  [[nodiscard]] bool is_first_table_epoch(const std::string& home);
+  /// Returns the keys under which an inbox may have recorded a row of this home, whose event has the key `key`. The
+  /// first one is that under which it is to be recorded.
+  [[nodiscard]] std::vector<std::string> inbox_keys(const std::string& key, const std::string& home);
 
  private:
-  [[nodiscard]] std::string table_epoch_of(const Event& stored) const;
+  /// The first home of its kind that the store has had, which a metadata entry records. Events of that home need no
+  /// header to name it, so a source with a single table adds none.
+  struct FirstHome {
+    std::string home;
+    std::int64_t last_id_before{INT64_MAX};  ///< The events up to this id were stored before it was recorded.
+  };
+
+  [[nodiscard]] const FirstHome& first_home_like(const std::string& home);
+  [[nodiscard]] std::string home_of(const Event& stored, const std::string& like);
 
   IEventRepository& store_;
   std::mutex& mutex_;
-  std::string first_table_epoch_;
-  std::int64_t last_id_without_epoch_{
-      INT64_MAX};  ///< The events up to this id were stored before any home was recorded.
+  std::array<FirstHome, 2> first_homes_;  ///< For keys, and for chosen numbers.
 };
 
 }  // namespace waybill::input

@@ -66,8 +66,7 @@ void MessageSink::begin_rows(std::span<LogEvent> rows) {
     if (!events().empty()) row.event = events()[at];
     return message_of_row(std::move(row));
   });
-  if (std::any_of(rows.begin(), rows.end(), [](const LogEvent& row) { return !row.home.empty(); }))
-    for (const LogEvent& row : rows) row_origins_.push_back(origin_of_row(row));
+  for (const LogEvent& row : rows) row_origins_.push_back(origin_of_row(row));
 }
 
 void MessageSink::add_row(PreparedRow& row) {
@@ -151,7 +150,8 @@ void MessageSink::store_blocking_placeholders(std::span<const NewEvent> dead) {
 // Returns whether rows with equal keys can get distinct numbers (RowEventNumberAssigner). That does not work in a table
 // that Waybill has not created, which may have no room for a suffix or a header.
 bool MessageSink::may_change_event_numbers() const {
-  return !row_origins_.empty() && !undecorated_store_.store_traits().has_existing_table;
+  const auto has_home = [](const RowOrigin& origin) { return !origin.table_epoch.empty(); };
+  return std::ranges::any_of(row_origins_, has_home) && !undecorated_store_.store_traits().has_existing_table;
 }
 
 RowEventNumberAssigner& MessageSink::event_number_assigner() {

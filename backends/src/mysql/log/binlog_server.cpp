@@ -17,7 +17,7 @@ namespace {
 using logs::requirement_finding;
 
 constexpr const char* kBinlogVariablesSql = R"(SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format',
-    'binlog_row_image', 'binlog_row_metadata', 'binlog_expire_logs_seconds', 'gtid_mode', 'server_uuid', 'read_only',
+    'binlog_row_image', 'binlog_row_metadata', 'binlog_expire_logs_seconds', 'gtid_mode', 'server_uuid',
     'wsrep_on', 'log_slave_updates', 'log_replica_updates', 'lower_case_table_names', 'server_id', 'hostname', 'port',
     'group_replication_group_name', 'group_replication_single_primary_mode'))";
 constexpr const char* kGroupMemberStateSql =
@@ -174,7 +174,7 @@ std::vector<Finding> BinlogServer::check_requirements() {
       setting("log-image", "binlog_row_image", variable("binlog_row_image") == "FULL_NODUP" ? "FULL_NODUP" : "FULL",
               setting_advice("binlog_row_image = 'FULL'") + reconnect),
       rights_finding()};
-  if (!logs_replicated_writes() && (variable("read_only") != "OFF" || variable("wsrep_on") == "ON"))
+  if (!logs_replicated_writes() && (is_read_only() || variable("wsrep_on") == "ON"))
     findings.push_back(
         requirement_finding(false, "log-replica", "the server's log lacks what it gets from other servers",
                             "put log_slave_updates into its configuration and restart it, or follow the primary"));

@@ -195,6 +195,19 @@ std::vector<std::pair<ObjectName, ObjectName>> name_changes(std::string_view dat
   return changes;
 }
 
+/// Returns the partition that an ALTER TABLE fills with the rows of another table, or an empty text. That is done by
+/// EXCHANGE PARTITION p WITH TABLE t, and on MariaDB also by CONVERT TABLE t TO PARTITION p.
+std::string_view partition_filled_by(std::string_view sql) {
+  while (skip_past_one_of(sql, " exchange convert ")) {
+    std::string_view rest = sql;
+    if (skip_one_of(rest, " table ") && skip_past_one_of(rest, " to ") && skip_one_of(rest, " partition "))
+      return consume_token(rest);
+    if (rest = sql; !skip_one_of(rest, " partition ")) continue;
+    if (const std::string_view name = consume_token(rest); skip_one_of(rest, " with ")) return name;
+  }
+  return {};
+}
+
 bool is_followed_name(const FollowedTable& table, ObjectName object) {
   const auto fits = [&](const std::string& wanted, std::string_view given) {
     if (!table.ignores_case) return table.is_pattern ? glob_match(wanted, given) : wanted == given;
@@ -366,7 +379,8 @@ EffectOnTables effect_on(const FollowedTable& table, std::string_view database, 
   const StatementEffect kind = inserts ? StatementEffect::inserts : effect_of_ddl(verb, facts);
   // In CREATE TABLE a LIKE b, only the first table is affected.
   if (is_one_of(verb, " create ") && facts.names_followed_table_first) facts.tables.resize(1);
-  return {kind, std::move(facts.tables)};
+  const bool alters_it = is_one_of(verb, " alter ") && facts.is_table_statement && facts.names_followed_table_first;
+  return {kind, std::move(facts.tables), false, std::string(alters_it ? partition_filled_by(sql) : "")};
 }
 
 }  // namespace waybill::mysql

@@ -58,6 +58,8 @@ struct EffectOnTables {
   StatementEffect kind{StatementEffect::none};
   std::vector<std::string> tables{};  ///< The followed tables that the statement names, as DATABASE.TABLE.
   bool is_opaque_write{false};        ///< It may insert through a trigger, a stored function or a view.
+  /// The partition of the first of `tables` that has got another table's rows, which the log does not show.
+  std::string filled_partition{};
 
   [[nodiscard]] bool may_reorder_columns() const noexcept {
     return kind == StatementEffect::reorders_columns || kind == StatementEffect::replaces;

@@ -35,6 +35,7 @@ std::string typed_parameter_sql(const logs::Column& column) {
 }
 
 // The update uses REPLACE, because accounts that were set up for version 0.2 lack the privilege UPDATE on the table.
+// It tests read_only, the one setting that would not make it fail for an administrator.
 constexpr logs::PositionRecord::SqlTexts kRecordSql{
     .create =
         "CREATE TABLE IF NOT EXISTS waybill_log_position (slot VARCHAR(64) CHARACTER SET ascii NOT NULL "
@@ -237,6 +238,20 @@ void MysqlReader::require_table() {
   (void)tables_.reload_table("");
 }
 
+// A partition is usually exchanged for an empty table, to take old rows out, and nothing is missed then.
+bool MysqlReader::may_have_rows(const std::string& table, const std::string& partition) try {
+  const std::string sql = "SELECT 1 FROM " + tables_.at(table).quoted_name() + " PARTITION (" +
+                          backends::enclosed(partition, '`') + ") LIMIT 1";
+  return first_integer(*connection_->statements().driver().prepare(sql)).has_value();
+} catch (const ServerError& error) {
+  constexpr unsigned kUnknownPartition = 1735;
+  constexpr unsigned kNotPartitioned = 1747;
+  if (error.number() == kUnknownPartition) return false;
+  if (error.number() == kNotPartitioned || error.code() == ErrorCode::denied) return true;
+  if (error.code() == ErrorCode::schema) return false;
+  throw;
+}
+
 // Handles a statement that names a followed table. An INSERT that is logged as text has no row images, so its rows are
 // reported as lost. DDL marks the table's shape as doubtful, so that the next table map is examined again.
 void MysqlReader::on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) {
@@ -248,6 +263,11 @@ void MysqlReader::on_table_statement(const EffectOnTables& effect, const std::st
     return report_loss("the log lacks the rows of " + transaction + ", as when a session's binlog_format is not ROW");
   const bool is_single = tables_.pattern().empty();
   if (is_single && effect.may_reorder_columns()) require_table();
+  if (!effect.filled_partition.empty() && !is_suspended(effect.tables.front()) &&
+      may_have_rows(is_single ? "" : effect.tables.front(), effect.filled_partition))
+    report_loss("the log lacks any rows that came with another table into the partition " + effect.filled_partition +
+                " of " + effect.tables.front() +
+                "; `waybill consume URL --store STORE --seek table` reads all unfinished rows from the table");
   for (const std::string& name : is_single ? std::vector<std::string>{""} : effect.tables) {
     logs::TableShape& shape = position_.table_shapes[name];
     shape.may_have_changed_columns = true;

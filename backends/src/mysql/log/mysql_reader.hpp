@@ -78,6 +78,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   [[nodiscard]] RowDecoder decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
                                        std::vector<logs::Column> columns);
   void require_table();
+  [[nodiscard]] bool may_have_rows(const std::string& table, const std::string& partition);
   void on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) override;
   void on_opaque_write(const std::set<WriteOrCall>& actions, const std::string& transaction) override;
   void on_other_statement() override { stored_programs_.clear_cache(); }

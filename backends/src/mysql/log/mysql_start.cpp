@@ -189,9 +189,8 @@ void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
   if (!rows) rows = std::make_unique<Connection>(login_);
   // MySQL sorts rows together with their JSON, and fails on a row that exceeds the sort buffer. It allocates the buffer
   // only as needed, so a large one costs nothing.
-  if (!is_mariadb(rows->handle())) rows->execute("SET sort_buffer_size = 67108864, max_execution_time = 0");
-  rows->execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-  rows->execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
+  if (!is_mariadb(rows->handle())) rows->execute("SET sort_buffer_size = 67108864");
+  rows->begin_snapshot();
   const int socket = rows->handle()->net.fd;
   begin_table_read({std::move(rows), socket});
 }

@@ -231,6 +231,7 @@ void PostgresReader::recover_from_publication_gap(bool skips_log) {
   recover_from_gap("table '" + tables_.name_or_pattern() +
                    "' was not in its publication for a while, as after one was made anew");
   add_horizon_candidate();
+  check_attached_partitions();
   has_pending_join_step_ = has_joining_tables();
   if (position_.reads_existing_rows) open_snapshot({});
 }
@@ -259,10 +260,25 @@ void PostgresReader::check_server() {
                        "table '" + tables_.name_or_pattern() + "' is no longer in its publication as it was");
   }
   if (has_publication_gap_) return;
+  obstacle_.clear();
   tables_.pattern().empty() ? position_.unread_tables.clear() : discover_new_tables();
+  check_attached_partitions();
   if (!has_joining_tables()) return;
   horizon_candidates_.clear();  // The horizon must stay before the unread rows of the joining tables.
   if (!std::exchange(has_pending_join_step_, true)) target_end_lsn_ = end_of_log(session());
+}
+
+void PostgresReader::check_attached_partitions() {
+  try {
+    attached_partitions_.refresh();
+  } catch (const StorageError&) {
+    horizon_candidates_.clear();  // The horizon must not pass an attachment that has not been searched.
+    throw;
+  }
+  for (const std::string& question : attached_partitions_.questions()) {
+    if (obstacle_.empty()) obstacle_ = question;
+    if (logged_questions_.insert(question).second) warn(question);
+  }
 }
 
 void PostgresReader::add_horizon_candidate() {

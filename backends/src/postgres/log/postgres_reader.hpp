@@ -6,6 +6,7 @@
 
 #include <deque>
 
+#include "postgres/log/attached_partitions.hpp"
 #include "postgres/log/logged_relations.hpp"
 #include "postgres/log/wal_history.hpp"
 
@@ -58,6 +59,7 @@ class PostgresReader final : public logs::LogReader {
   void register_or_create_marker(const ReplicationSlot::State& state);
   [[nodiscard]] bool publish_and_detect_gap();
   [[nodiscard]] std::string create_slot();
+  [[nodiscard]] logs::TableRead::Snapshot begin_snapshot(const std::string& name);
   void open_snapshot(const std::string& name);
   void await_open_transactions();
 
@@ -93,6 +95,7 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
   bool update_position() override;
   void check_server() override;
+  void check_attached_partitions();
   void add_horizon_candidate();
   Timestamp query_end_of_log() override;
   [[nodiscard]] Timestamp server_now() override { return query_end_of_log(); }
@@ -125,6 +128,8 @@ class PostgresReader final : public logs::LogReader {
       tables_,
       position_,
       {last_begin_, [this] { await_current_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
+  AttachedPartitions attached_partitions_{connection_->statements(), options_, tables_, position_};
+  std::set<std::string> logged_questions_;  ///< Those of attached_partitions_ of which this reader has warned.
   std::map<std::string, JoiningTable> joining_tables_;
   bool has_pending_join_step_{false};  ///< continue_joining() is due when the stream has reached target_end_lsn_.
   std::vector<logs::Value> values_;

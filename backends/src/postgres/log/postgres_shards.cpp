@@ -105,7 +105,6 @@ void PostgresReader::discover_new_tables() {
   }
   if (position_.followed_tables.size() != members_before) forget_dropped_members();
   std::erase_if(position_.unread_tables, [&](const std::string& name) { return !present.contains(name); });
-  obstacle_.clear();
   for (const auto& [name, joining] : joining_tables_)
     if (!joining.obstacle.empty()) obstacle_ = joining.obstacle;
 }
@@ -203,7 +202,7 @@ void PostgresReader::record_row_of_renamed_table(std::uint64_t oid) {
 
 bool PostgresReader::has_joining_tables() const {
   return !joining_tables_.empty() || !position_.unread_tables.empty() || !position_.deferred_table_lsns.empty() ||
-         !position_.resumed_table_lsns.empty();
+         !position_.resumed_table_lsns.empty() || attached_partitions_.wanted_rows().has_value();
 }
 
 bool PostgresReader::waits_for_table(const std::string& name) const {
@@ -227,13 +226,17 @@ bool PostgresReader::accept_or_defer_change(const std::string& name) {
 }
 
 // Takes the next step of joining. It is called each time the stream has caught up, so that the earlier events of other
-// tables come first.
+// tables come first. The wanted rows of an attached partition (attached_partitions.hpp) are read last.
 void PostgresReader::continue_joining() {
   check_server();
   if (replay_deferred_rows()) return;
   if (!needs_table_read()) add_ready_member_tables();
   has_pending_join_step_ = needs_table_read();
-  if (has_pending_join_step_) open_snapshot({});
+  if (has_pending_join_step_) return open_snapshot({});
+  if (std::optional<logs::TableRead::Part> rows = attached_partitions_.wanted_rows()) {
+    has_pending_join_step_ = true;
+    begin_part_read(begin_snapshot({}), *std::move(rows));
+  }
 }
 
 // Step 2: makes a member of each joining table whose earlier writers have ended, and enters it into

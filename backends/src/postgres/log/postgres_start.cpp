@@ -131,6 +131,10 @@ void PostgresReader::locate_start_position() {
     position_.has_slot_survived_restart = gap.empty();
   if (!gap.empty()) recover_from_gap(gap);
   if (is_sought || !gap.empty()) discard_deferred_rows();
+  // Only the transaction ids of the same cluster tell what was attached since the position.
+  const bool tells_attachments = goes_on && (gap.empty() || position_.transaction_id_horizon != 0) &&
+                                 feed_.seek.empty() &&
+                                 (!has_run || position_.server_identity.starts_with(server_.system_identifier + " "));
   position_.server_identity = server_.text();
   position_.server_instance = server_.postmaster_start_time;
   position_.server_major_version = major_version(session());
@@ -150,6 +154,7 @@ void PostgresReader::locate_start_position() {
   }
   position_.publication_coverage = has_publication_gap_ ? "0" : publication_coverage_.text();
   if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
+  if (!tells_attachments) attached_partitions_.pass_over_present();
   check_server();
   slot_lsn_at_start_ = state.confirmed_flush_lsn;
   read_up_to_lsn_ = std::max(read_up_to_lsn_, slot_lsn_at_start_);
@@ -321,22 +326,29 @@ std::string PostgresReader::create_slot() try {
   throw StorageError(error.code(), "a new slot must wait for all open transactions, and one outlasts timeout=");
 }
 
-/// Begins to read the tables in the snapshot of this name. With an empty name the snapshot is taken now, so it overlaps
-/// with the stream.
-void PostgresReader::open_snapshot(const std::string& name) {
+/// Takes the snapshot of this name. With an empty name the snapshot is taken now, so it overlaps with the stream.
+logs::TableRead::Snapshot PostgresReader::begin_snapshot(const std::string& name) {
   auto connection = std::make_unique<Connection>(login_);
   connection->pipeline().begin("REPEATABLE READ, READ ONLY");
   if (!name.empty()) connection->pipeline().execute("SET TRANSACTION SNAPSHOT " + sql_literal(name));
-  // With row_security off, a policy that would hide rows causes an error, and not a silent loss.
-  connection->pipeline().execute("SET LOCAL statement_timeout = 0; SET LOCAL row_security = off");
+  // With row_security off, a policy that would hide rows causes an error, and not a silent loss. The server counts as
+  // idle while a slow reader takes the last rows of a table from the network's buffers.
+  connection->pipeline().execute(
+      "SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = '1h'; "
+      "SET LOCAL row_security = off");
   const int socket = PQsocket(connection->handle());
+  return {std::move(connection), socket};
+}
+
+/// Begins to read the tables in that snapshot.
+void PostgresReader::open_snapshot(const std::string& name) {
+  logs::TableRead::Snapshot snapshot = begin_snapshot(name);
   // If the table was replaced by a copy, all its rows have a new xmin, and the horizon can't select those of the gap.
   const bool is_replaced =
       position_.table_oid != 0 && position_.table_oid != single_table_.oid && tables_.any_table().has_rising_ranks();
   if (is_replaced && position_.fills_gap) require_skip_floors("the table was replaced by one that was not published");
   const bool knows_gap = position_.transaction_id_horizon != 0 && !is_replaced;
-  begin_table_read({std::move(connection), socket},
-                   knows_gap ? written_since_xid_sql(position_.transaction_id_horizon) : "");
+  begin_table_read(std::move(snapshot), knows_gap ? written_since_xid_sql(position_.transaction_id_horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   if (is_replaced) position_.transaction_id_horizon = 0;
   if (!name.empty())
