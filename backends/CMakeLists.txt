@@ -15,7 +15,8 @@ waybill_sources_in(waybill_backends src/common/rules option_rules)
 waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings first_notes init_run schema
   table_facts table_maker table_shape)
 waybill_sources_in(waybill_backends src/common/times column_times stored_ages time_zone zone_watch)
-waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks removable_row_finder removal_scope)
+waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks referenced_rows removable_row_finder
+  removal_scope)
 waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
@@ -109,7 +110,7 @@ if(WAYBILL_WITH_LOG)
   if(WAYBILL_WITH_POSTGRES)
     waybill_sources_in(waybill_backends src/postgres/log postgres_log postgres_reader postgres_sql postgres_start
       replication_connection replication_slot slot_advice wal_history)
-    waybill_sources_in(waybill_backends src/postgres/log postgres_shards logged_relations)
+    waybill_sources_in(waybill_backends src/postgres/log postgres_shards logged_relations attached_partitions)
   endif()
 endif()
 
@@ -128,7 +129,7 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
   _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options /rollup remote_rollup sqlite_rollup schema
   sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards stored_programs
-  log_members count_blocks removal_scope
+  log_members count_blocks removal_scope referenced_rows attached_partitions
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table adopted_views repetitions sql_template table_facts unoffered zone_watch

@@ -24,6 +24,7 @@ waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql 
   drop_order_test.cpp
   fault_vfs.cpp
   file_format_test.cpp
+  foreign_key_test.cpp
   full_disk_test.cpp
   ground_test.cpp
   inbox_guard_test.cpp

@@ -16,6 +16,7 @@
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/text_lists.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::backends {
@@ -151,7 +152,7 @@ Statement& get_with_unneeded_condition(Statements& statements, std::string_view 
                                        const char* table) {
   return statements.get(
       text, table, {{"unowed", condition.empty() ? "" : " AND " + condition}, {"table", table == nullptr ? "" : table}},
-      condition.empty() ? 0 : 1);
+      form_of(condition));
 }
 
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS

@@ -165,10 +165,25 @@ class SqliteAdoptedTable final : public backends::AdoptedStore {
   const SqliteOptions& options_;
 };
 
+// SQLite obeys foreign keys only on a connection that asks for it. A key that names a missing table, or columns that
+// are not unique, would fail every DELETE, so the application can't be enforcing its keys either.
+void enforce_foreign_keys(Connection& connection, const std::string& table) {
+  const auto& execute = connection.statements().driver().execute;
+  execute("PRAGMA foreign_keys = ON", "open");
+  const std::string sql = "DELETE FROM " + backends::enclosed(table, '"');
+  sqlite3_stmt* statement = nullptr;
+  const int code = sqlite3_prepare_v2(connection.handle(), sql.c_str(), -1, &statement, nullptr);
+  const std::string error = code == SQLITE_OK ? "" : sqlite3_errmsg(connection.handle());
+  sqlite3_finalize(statement);
+  if (error.starts_with("foreign key mismatch") || error.starts_with("no such table"))
+    execute("PRAGMA foreign_keys = OFF", "open");
+}
+
 }  // namespace
 
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
   register_sql_functions(connection.handle());
+  enforce_foreign_keys(connection, options.table ? options.table->table : "biz_outbox_event");
   if (!options.table) return std::make_unique<SqliteOwnTable>(connection, options);
   // The CHECK constraints of the application's table hold for Waybill too, unless they need one of its functions.
   const auto open_checking = [&](bool checks) -> std::unique_ptr<backends::Table> {

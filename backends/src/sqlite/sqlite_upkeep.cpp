@@ -7,6 +7,7 @@
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
 #include "common/times/stored_ages.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_operations.hpp"
@@ -137,7 +138,10 @@ void add_resting(Statement& search, std::vector<Found>& found) {
 
 Ids still_finished(backends::Table& events, EventTable table, Timestamp before, const Ids& ids) {
   const char* name = table == EventTable::main ? backends::kMainTable : backends::kArchiveTable;
-  const Ids finished = integers(events.upkeep().get_on(texts::still_finished, name).add(before).add_list(ids));
+  const std::string unreferenced = and_unreferenced({}, events.upkeep(), name);
+  const Ids finished = integers(get_with_unneeded_condition(events.upkeep(), texts::still_finished, unreferenced, name)
+                                    .add(before)
+                                    .add_list(ids));
   return table == EventTable::main ? still_unowed(events, finished) : finished;
 }
 
@@ -171,7 +175,7 @@ std::size_t purge_booked(Store& store, const backends::RemovalScope& scope, Time
   bool is_last = false;
   const auto search = [&] {
     std::vector<Found> found;
-    if (scope.rest) add_resting(store.table().upkeep().get(texts::old_archived).add(before, limit), found);
+    if (scope.rest) add_resting(old_archived_query(store.table().upkeep()).add(before, limit), found);
     if (scope.keys)
       add_resting(finished_within(store.table(), "finished", *scope.keys, before, limit - found.size()), found);
     is_last = scope.rest && found.size() < limit;

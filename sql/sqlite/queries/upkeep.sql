@@ -36,7 +36,22 @@ ORDER BY id LIMIT ?2
 -- name: still_finished
 -- ?1 before, ?2 ids as JSON: those of them that are in this table and may go.
 SELECT id FROM {table} NOT INDEXED
-WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publish_status = 4) AND update_time < ?1
+WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publish_status = 4)
+  AND update_time < ?1{unowed}
+
+-- name: referring_keys
+-- ?1 table. Each enforced foreign key to it that can refuse or spread a DELETE: the table that has the key, its
+-- columns, those that they refer to, and whether it cascades. A key that names no columns means the primary key.
+SELECT child.name, group_concat(printf('"%w"', link."from")),
+       group_concat(printf('"%w"', coalesce(link."to", (
+           SELECT name FROM pragma_table_info(?1) WHERE pk = link.seq + 1)))),
+       link.on_delete = 'CASCADE'
+FROM sqlite_schema AS child CROSS JOIN pragma_foreign_key_list(child.name) AS link
+WHERE child.type = 'table' AND instr(upper(child.sql), 'REFERENCES') > 0 AND link."table" = ?1 COLLATE NOCASE
+GROUP BY child.name, link.id
+HAVING (SELECT foreign_keys FROM pragma_foreign_keys) AND (link.on_delete NOT LIKE 'SET %' OR max((
+    SELECT "notnull" AND (link.on_delete = 'SET NULL' OR dflt_value IS NULL) FROM pragma_table_info(child.name)
+    WHERE name = link."from")))
 
 -- name: archive_copy
 -- ?1 id, ?2 now. It copies nothing when the archive has that id or number already.
@@ -51,7 +66,7 @@ DELETE FROM biz_outbox_event WHERE id = ?1
 -- name: old_archived
 -- ?1 before, ?2 limit.
 SELECT id, length(event_payload) FROM biz_outbox_event_archive INDEXED BY idx_archive_update_time
-WHERE update_time < ?1 ORDER BY update_time, id LIMIT ?2
+WHERE update_time < ?1{unowed} ORDER BY update_time, id LIMIT ?2
 
 -- name: purge_archived
 -- ?1 id.

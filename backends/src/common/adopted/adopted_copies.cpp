@@ -9,6 +9,7 @@
 #include "common/adopted/adopted_copies.hpp"
 
 #include "common/adopted/adopted_table.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -277,6 +278,13 @@ std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_
     for (const std::int64_t id : among(lock_originals_sql_)) locked.erase(id);
   });
   return locked;
+}
+
+std::string RowCopies::referenced_original_condition() {
+  const std::string referenced = referenced_condition(statements_, original_facts_.name);
+  if (referenced.empty()) return {};
+  return "waybill_id IN (SELECT c.waybill_id FROM (SELECT * FROM " + sql_fragments_.at("original") + " WHERE " +
+         referenced + ") AS t JOIN " + table_ + " AS c ON " + sql_fragments_.at("copy_of") + ")";
 }
 
 void RowCopies::remove_originals(std::span<const std::int64_t> ids) {

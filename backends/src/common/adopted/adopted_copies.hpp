@@ -57,6 +57,8 @@ class RowCopies {
   void copy_rows_unless_triggered();
   /// Locks the originals of these copies without waiting, and returns the copies whose originals others have locked.
   [[nodiscard]] std::set<std::int64_t> try_lock_originals(std::span<const std::int64_t> ids);
+  /// Returns referenced_condition() for the copies: it holds for those whose originals must stay.
+  [[nodiscard]] std::string referenced_original_condition();
   /// Deletes the originals before their copies are deleted, since a row without a copy would be delivered again.
   void remove_originals(std::span<const std::int64_t> ids);
 

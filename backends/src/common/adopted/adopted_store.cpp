@@ -18,6 +18,7 @@
 #include "common/findings.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "common/upkeep/removal_scope.hpp"
 
 namespace waybill::backends {
@@ -105,8 +106,9 @@ Statement& AdoptedStore::finished_rows_query(std::string_view name, const KeyBou
   // old event's fan-out record for a sign that they have seen the new one.
   if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
-  return bind_key_range_query(*this, {rows_, query_text(name), table_.render(free), table_.range_key_columns()}, range,
-                              before, limit);
+  free = excluding(table_.render(free), copies_ ? copies_->referenced_original_condition()
+                                                : referenced_condition(rows_, table_.facts().name));
+  return bind_key_range_query(*this, {rows_, query_text(name), free, table_.range_key_columns()}, range, before, limit);
 }
 
 Statement* AdoptedStore::finish_times_query(const KeyBounds& range, std::size_t limit) {

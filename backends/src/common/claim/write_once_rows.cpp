@@ -13,6 +13,7 @@
 #include "common/positions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_changes.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "waybill/byte_budget.hpp"
 
 namespace waybill::backends {
@@ -165,7 +166,8 @@ std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, s
   if (to_write.empty()) return statuses;
   if (has_subscriptions(statements, {})) {
     tell_subscriptions_of_completed(table, ascending_ids(to_write));
-  } else if (rollup_cursor) {
+  } else if (rollup_cursor && and_unreferenced({}, statements, kMainTable).empty()) {
+    // Where a foreign key may refuse the DELETE, the rows are marked instead, or their events would be sent again.
     purge_delivered_rows(statements, cursor, ascending_ids(to_write), {to_write.back()->sent, to_write.back()->id});
     add_to_counter(statements, "purged", std::ssize(to_write));
     return statuses;

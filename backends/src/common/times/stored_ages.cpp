@@ -10,6 +10,7 @@
 #include "common/positions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -55,7 +56,8 @@ std::size_t count_finished(Table& table, Removal removal, Timestamp before, std:
   std::size_t count = 0;
   const auto add = [&](Statement& query) { count += static_cast<std::size_t>(first_integer(query).value_or(0)); };
   if (removal == Removal::purge && scope.rest)
-    add(get_with_unneeded_condition(table.upkeep(), table.upkeep().text("count_finished"), "", kArchiveTable)
+    add(get_with_unneeded_condition(table.upkeep(), table.upkeep().text("count_finished"),
+                                    and_unreferenced({}, table.upkeep(), kArchiveTable), kArchiveTable)
             .add(before, most));
   if (scope.keys) add(finished_within(table, "count_finished", *scope.keys, before, most - count));
   return count;

@@ -8,6 +8,7 @@
 #include "common/dialect.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -92,8 +93,9 @@ Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search,
   if (!search.not_needed_condition.empty()) conditions.append(" AND ").append(search.not_needed_condition);
   // Statements caches by the query's text before replacements, so `form` must differ for each shape of the conditions.
   // They go into the placeholder {unowed}, at the end of the WHERE clause.
-  const std::size_t form = (search.not_needed_condition.empty() ? 0U : 1U) | (keys.after.empty() ? 0U : 2U) |
-                           (keys.last.empty() ? 0U : 4U) | (range.equal_column_count() << 3U);
+  const std::size_t form =
+      form_of(search.not_needed_condition) ^
+      ((keys.after.empty() ? 0U : 1U) | (keys.last.empty() ? 0U : 2U) | (range.equal_column_count() << 2U));
   Statement& query =
       search.statements.get(search.sql, kMainTable, {{"unowed", conditions}, {"table", kMainTable}}, form);
   if (before) query.add(*before);
@@ -104,8 +106,8 @@ Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search,
 
 Statement& finished_within(Table& table, std::string_view name, const KeyBounds& keys, Timestamp before,
                            std::size_t limit) {
-  return bind_key_range_query(table, {table.upkeep(), table.upkeep().text(name), not_needed_condition(table)}, keys,
-                              before, limit);
+  const std::string may_go = and_unreferenced(not_needed_condition(table), table.upkeep(), kMainTable);
+  return bind_key_range_query(table, {table.upkeep(), table.upkeep().text(name), may_go}, keys, before, limit);
 }
 
 }  // namespace waybill::backends

@@ -35,8 +35,8 @@ struct RemovalScope {
 struct KeyRangeQuery {
   Statements& statements;
   std::string_view sql;
-  std::string not_needed_condition{};  ///< The condition that no subscription still needs the event, or empty. See
-                                       ///< get_with_unneeded_condition().
+  /// The condition that neither a subscription nor a foreign key still needs the event, or empty.
+  std::string not_needed_condition{};
   std::vector<std::string> key_columns{"id"};  ///< The key's columns, as the query must name them.
 };
 

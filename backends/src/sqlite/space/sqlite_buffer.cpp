@@ -15,6 +15,7 @@
 #include "common/counters.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -35,10 +36,9 @@ void remove_finished(Statements& statements, backends::EventTable table, std::sp
   add_to_counter(statements, "rollup_turn", 1);
 }
 
-/// Returns the first few ids of the query `text`, whatever their age. `not_needed_condition` leaves out owed events.
-Ids oldest_finished_ids(Statements& statements, std::string_view text, const std::string& not_needed_condition = {}) {
-  return integers(get_with_unneeded_condition(statements, text, not_needed_condition)
-                      .add(std::numeric_limits<std::int64_t>::max(), kRowsPerRemoval));
+/// Returns the first few ids of a query for finished events, whatever their age.
+Ids oldest_finished_ids(Statement& query) {
+  return integers(query.add(std::numeric_limits<std::int64_t>::max(), kRowsPerRemoval));
 }
 
 /// Estimates the file space for so many bytes of events. It doubles them, because b-tree pages are not full.
@@ -54,9 +54,15 @@ void purge_finished(Statements& statements, backends::EventTable table, std::spa
   add_to_counter(statements, "purged", std::ssize(ids));
 }
 
+Statement& old_archived_query(Statements& statements) {
+  return get_with_unneeded_condition(statements, texts::old_archived,
+                                     and_unreferenced({}, statements, backends::kArchiveTable));
+}
+
 bool has_purgeable_events(Statements& statements) {
-  return !oldest_finished_ids(statements, texts::old_archived).empty() ||
-         !oldest_finished_ids(statements, texts::finished, not_needed_condition(statements)).empty();
+  if (!oldest_finished_ids(old_archived_query(statements)).empty()) return true;
+  const std::string may_go = and_unreferenced(not_needed_condition(statements), statements, backends::kMainTable);
+  return !oldest_finished_ids(get_with_unneeded_condition(statements, texts::finished, may_go)).empty();
 }
 
 Buffer::Buffer(Statements& statements, const Bounds& bounds, std::optional<std::uint64_t> held)
@@ -67,12 +73,14 @@ Buffer::Buffer(Statements& statements, const Bounds& bounds, std::optional<std::
   if (bounds_.drop_order != nullptr) bounds_.drop_order->ensure_index(statements_);
 }
 
-// Returns the next finished or waiting events to go: the oldest of the lowest class that has any.
+// Returns the next finished or waiting events to go: the oldest of the lowest class that has any. An event that a
+// foreign key protects is never among them.
 DropCandidates Buffer::next_to_drop(DropStage stage, std::int64_t most, const std::string& not_needed_condition) {
-  if (bounds_.drop_order != nullptr)
-    return bounds_.drop_order->next_to_drop(statements_, stage, most, not_needed_condition);
-  if (stage == DropStage::finished) return {oldest_finished_ids(statements_, texts::finished, not_needed_condition)};
-  return {integers(statements_.get(texts::drop_candidates).add(most))};
+  const std::string may_go = and_unreferenced(not_needed_condition, statements_, backends::kMainTable);
+  if (bounds_.drop_order != nullptr) return bounds_.drop_order->next_to_drop(statements_, stage, most, may_go);
+  if (stage == DropStage::finished)
+    return {oldest_finished_ids(get_with_unneeded_condition(statements_, texts::finished, may_go))};
+  return {integers(get_with_unneeded_condition(statements_, texts::drop_candidates, may_go).add(most))};
 }
 
 bool Buffer::has_higher_class_than_any(const DropCandidates& stored, std::span<const NewEvent> events) {
@@ -84,7 +92,7 @@ bool Buffer::has_higher_class_than_any(const DropCandidates& stored, std::span<c
 
 /// Purges a few events that nobody needs, archived ones first.
 void Buffer::purge_unneeded_events() {
-  Ids ids = oldest_finished_ids(statements_, texts::old_archived);
+  Ids ids = oldest_finished_ids(old_archived_query(statements_));
   const auto table = ids.empty() ? backends::EventTable::main : backends::EventTable::archive;
   if (ids.empty()) {
     const std::string condition = not_needed_condition(statements_);

@@ -110,7 +110,9 @@ class DropRisk {
 [[nodiscard]] std::size_t event_capacity_left(Statements& statements, const Bounds& bounds,
                                               std::uint64_t payload_bytes);
 
-/// Returns whether any finished event is left that no subscription needs.
+/// Returns the query `old_archived`, without the events that a foreign key protects.
+[[nodiscard]] Statement& old_archived_query(Statements& statements);
+/// Returns whether any finished event is left that neither a subscription nor a foreign key needs.
 [[nodiscard]] bool has_purgeable_events(Statements& statements);
 /// Deletes finished events and adds them to the counters. Call it within a write transaction.
 void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids);

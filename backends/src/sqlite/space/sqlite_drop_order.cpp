@@ -3,12 +3,13 @@
 //
 // That index, idx_outbox_drop, is on two expressions. {stage} is 1 for an event that waits or is dead, 2 for a finished
 // one, and 0 for one that must stay. {rank} is the position of the event's class in the order, where 0 goes first. In
-// the query, {unowed} is an optional condition that leaves out the events which a subscription still needs.
+// the query, {unowed} is an optional condition that leaves out the events which are still needed.
 
 #include "sqlite/space/sqlite_drop_order.hpp"
 
 #include "common/counters.hpp"
 #include "common/rules/drop_classes.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "waybill/detail/rule_values.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -63,7 +64,7 @@ DropCandidates DropOrder::next_to_drop(Statements& statements, DropStage stage, 
   const std::string condition = not_needed_condition.empty() ? "" : " AND " + not_needed_condition;
   Statement& list = statements.get(texts::in_drop_order, nullptr,
                                    {{"stage", texts::drop_stage}, {"rank", rank_sql_}, {"unowed", condition}},
-                                   not_needed_condition.empty() ? 0 : 1);
+                                   backends::form_of(not_needed_condition));
   DropCandidates found;
   for (const Query rows(list.add(stage, most)); rows->next();) {
     const auto rank = static_cast<std::size_t>(rows->integer(1));
