@@ -224,7 +224,9 @@ class Producer:
                 send([first])
                 if not trial.until(lambda: any(trial.ledger.arrivals.get((first.number, name))
                                                for name in trial.receivers), trial.patience()):
-                    trial.complain("process", f"{first.number} did not arrive while the input of put rested")
+                    said = "" if put.poll() is None else f", and put has ended: {put.stderr.read().strip()}"
+                    trial.complain("process", f"{first.number} did not arrive while the input of put rested{said}")
+                    return
                 send(others, json.dumps(self.line_of(cut))[:60])
                 trial.until(lambda: not any(fcntl.ioctl(put.stdin, termios.FIONREAD, bytes(4))), PATIENCE, 0.001)
                 trial.note("put gets SIGTERM")

@@ -150,7 +150,8 @@ class Store:
         # An existing table holds bytes as they are. Waybill's tables hold them as base64 within JSON.
         self.has_bytes = bool(self.existing) and "binary" in case
         # Waybill appends to no table that has a column for the media type, and bytes without one get the default.
-        self.has_media_type = self.has_bytes and "no-source" in case and case.isdisjoint({"put", "outage"})
+        self.has_media_type = (self.has_bytes and "no-source" in case
+                               and case.isdisjoint({"put", "stopped-put", "outage"}))
         is_untyped = self.has_bytes and not self.has_media_type
         self.media_type = "application/octet-stream" if is_untyped else "application/x-protobuf"
         self.attempts = FEW_ATTEMPTS if "outage" in case else ATTEMPTS

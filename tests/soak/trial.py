@@ -148,7 +148,7 @@ class Trial:
     def grant_what_doctor_names(self, store):
         store.use_new_account()
         names = ["rights", "trigger-rights"]
-        writes = "no-source" not in self.case or not self.case.isdisjoint({"put", "outage"}) or self.options.minutes
+        writes = "no-source" not in self.case or self.case & {"put", "stopped-put", "outage"} or self.options.minutes
         if writes or {"retention", "older-store"} <= self.case:  # `doctor` can't know a relay's flags.
             names.append("more-rights")
         store.execute(grants_of(map(json.loads, self.command(store, "doctor").stdout.splitlines()), names))
