@@ -3,6 +3,7 @@
 import re
 import time
 import unittest
+from decimal import Decimal
 
 import amqp_peer
 from contract import PATIENT, Bounded, Contract
@@ -37,6 +38,12 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.finish(self.relay())
         (message,) = self.audit()
         self.assertEqual([name for name in message.headers if name.startswith("x-")], ["x-delay"])
+
+    def test_headers_that_are_arrays_tables_or_decimals_are_consumed(self):
+        self.peer.write(self.topic, [Message({"path": ["a", {"hops": 2}], "price": Decimal("-1.25")}, b"1")])
+        self.consume(self.stage, accept="any")
+        self.assertEqual(self.stage.rows("event_headers ->> 'path', event_headers ->> 'price'"),
+                         [('["a",{"hops":"2"}]', "-125e-2")])
 
     def test_sasl_external_logs_in_with_a_client_certificate_and_fails_for_an_unknown_user(self):
         login = {**self.peer.secure(""), "sasl": "external", "client_cert_file": self.peer.folder / "client.pem",

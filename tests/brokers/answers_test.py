@@ -198,12 +198,17 @@ class Mqtt(Answers):
         self.waits("MQTT at", scripted.Mqtt(None))
         self.waits("Unspecified", scripted.Mqtt(0x80))
         self.waits("Not authorized", scripted.Mqtt(0x87))
-        self.confirms(scripted.Mqtt(0x10))
-        self.waits("No matching subscribers", scripted.Mqtt(0x10), options="no_subscriber=wait")
+
+    def test_an_event_waits_for_a_subscriber_unless_it_is_retained_or_the_url_says_otherwise(self) -> None:
+        for options in ("", "retain=yes&no_subscriber=wait"):
+            self.waits("No matching subscribers", scripted.Mqtt(0x10), options=options)
+        for options in ("retain=yes", "no_subscriber=deliver"):
+            self.confirms(scripted.Mqtt(0x10), options=options)
 
     def test_doctor_warns_about_broker_settings_and_url_options_that_can_lose_events(self) -> None:
         self.assertEqual(self.warnings(scripted.Mqtt(0)), "")
         self.assertIn("3.1.1", self.warnings(scripted.Mqtt(0), options="version=3.1.1"))
+        self.assertIn("nobody subscribes", self.warnings(scripted.Mqtt(0), options="no_subscriber=deliver"))
 
 
 class Amqp(Answers):

@@ -111,8 +111,7 @@ class Contract:
             self.peer.create(late)
             return reader_of(self.peer, late)
 
-        self.assertEqual(faults_of_stream(writer_of(self.stage), join, self.stage.log,
-                                          misses_the_start=not self.peer.keeps_for_late_receivers), [])
+        self.assertEqual(faults_of_stream(writer_of(self.stage), join, self.stage.log), [])
 
     def test_binary_mode_sends_cloudevent_attributes_as_headers(self):
         self.put([1], routing_key="eu", event_headers={"X-Request-Id": "r 7"})
@@ -306,14 +305,15 @@ class Contract:
         self.peer.write(self.topic, [self.cloudevent(1), Message({}, b"\xff\x00 no event"), self.cloudevent(2, long),
                                      self.cloudevent(1),
                                      Message({}, structured.encode(), "application/cloudevents+json")])
-        self.consume(self.stage)
+        shared = {"group": "shared"} if self.peer.has_groups else {}
+        self.consume(self.stage, **shared)
         self.assertEqual(self.stage.rows("event_no, event_payload", "publish_status = 0"),
                          [("C1", '{"number": 1}'), ("C2", json.dumps(long)), ("C3", "3")])
         dead = self.stage.rows("event_type, fail_reason <> '', next_retry_time", "publish_status = ?", FAILED)
         self.assertEqual(dead, [("waybill.unreadable", 1, None)])
         # With another store, only the broker knows what was acknowledged.
         self.peer.write(self.topic, [self.cloudevent(4), self.cloudevent(4)])
-        printed = self.consume(self.new_stage(), "--inbox", "billing").stdout
+        printed = self.consume(self.new_stage(), "--inbox", "billing", **shared).stdout
         self.assertEqual([json.loads(line)["id"] for line in printed.splitlines()], ["C4"])
 
     def test_consume_acknowledges_only_what_is_committed(self):
@@ -340,6 +340,17 @@ class Bounded:
         self.stage.wait(lambda: taken.extend(self.peer.read(self.topic)) or not self.stage.stats()["backlog"])
         self.finish(relay)
         self.audit(taken)
+
+
+class Grouped:
+    """For brokers whose sources have the option `group`."""
+
+    def test_two_stores_that_name_no_group_each_get_every_message(self):
+        other = self.new_stage()
+        for number, stages in enumerate([(self.stage, other), (other, self.stage)]):
+            self.peer.write(self.topic, [self.cloudevent(number)])
+            for stage in stages:
+                self.assertIn("consumed 1 event, dropped as seen before 0", self.consume(stage).stderr)
 
 
 class Partitioned:

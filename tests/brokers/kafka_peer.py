@@ -11,6 +11,7 @@ from peer import PATIENCE, Peer, eventually, from_headers, with_content_type
 
 class Kafka(Peer):
     kind, prefix = "kafka", "ce_"
+    has_groups = True
     settings = ()  # NAME=VALUE, instead of those of server.properties
 
     def client(self, role, **options):

@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 import kafka_peer
-from contract import PATIENT, Contract, Partitioned
+from contract import PATIENT, Contract, Grouped, Partitioned
 from kafka_login import KafkaLogin
 from kafka_pipeline import KafkaPipeline
 from kafka_source import KafkaSource
@@ -24,7 +24,7 @@ DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a
                    ("<a>no json</a>", b"<a>no json</a>", b'"<a>no json</a>"'), ("", b"", b'""'), (None, None, b"null")]
 
 
-class Kafka(Contract, Partitioned, SourceContract, KafkaSource, KafkaLogin, KafkaPipeline, unittest.TestCase):
+class Kafka(Contract, Grouped, Partitioned, SourceContract, KafkaSource, KafkaLogin, KafkaPipeline, unittest.TestCase):
     peer_class = kafka_peer.Kafka
     says_missing, says_wrong_password, says_forbidden = "Unknown topic", "Invalid username or password", "authorization"
     says_source_missing, only_new = says_missing, {"from": "latest"}
@@ -133,7 +133,7 @@ class KafkaAsItComes(unittest.TestCase):
     def test_a_consumer_group_without_a_coordinator_is_reported_in_the_log(self):
         self.peer.create("orders")
         consumer = self.stage.run("consume", self.peer.source("orders", timeout="1s", connect_timeout="20s"))
-        self.stage.wait(lambda: "group 'waybill'" in self.stage.log() and "coordinator" in self.stage.log())
+        self.stage.wait(lambda: "group 'waybill-" in self.stage.log() and "coordinator" in self.stage.log())
         self.assertEqual(stop(consumer), 0)
 
     def test_topics_without_a_leader_or_enough_replicas_do_not_block_other_topics(self):

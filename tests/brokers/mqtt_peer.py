@@ -12,18 +12,13 @@ class Mqtt(Peer):
     # Mosquitto acknowledges from memory, and writes to disk when it is stopped.
     crash_signal = signal.SIGTERM
 
-    def url(self, topic, **options):
-        return super().url(topic, **options if "version" in options else {"no_subscriber": "wait", **options})
-
     def source(self, topic, **options):
         """With client_id=None, the URL has none."""
         options = {"client_id": f"waybill-{topic}", **options}
-        return super().url(topic, **{name: value for name, value in options.items() if value is not None})
+        return self.url(topic, **{name: value for name, value in options.items() if value is not None})
 
-    def plain_url(self, topic):
-        return super().url(topic)
-
-    plain_source = plain_url
+    def plain_source(self, topic):
+        return self.url(topic)
 
     @staticmethod
     def properties(packet, **values):

@@ -1,6 +1,11 @@
 """tools/broker-server python mqtt_test.py [Mqtt.test_...]: the contracts, and what only Mosquitto has."""
 
+import contextlib
+import itertools
 import json
+import re
+import shutil
+import signal
 import socket
 import threading
 import unittest
@@ -9,7 +14,7 @@ import mqtt_peer
 from contract import PATIENT, Contract
 from peer import Message, eventually
 from source_contract import SourceContract
-from stage import FAILED, event, stop
+from stage import FAILED, Stage, event, stop
 
 
 class Mqtt(Contract, SourceContract, unittest.TestCase):
@@ -98,6 +103,13 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.take(5, **options)
         self.assertEqual(self.numbers(), list(range(9)))
 
+    def test_an_attribute_with_a_control_character_makes_only_its_own_event_dead(self):
+        self.stage.put([event(1, "a\tb", topic=self.topic), event(2, 2, topic=self.topic)])
+        relay = self.relay()
+        self.stage.wait(lambda: self.stage.count("fail_reason LIKE '%mode=structured%'"))
+        self.finish(relay, but=1)
+        self.assertEqual(len(self.audit()), 1)
+
     def test_version_3_can_publish_and_read_back(self):
         copy, old = self.new_stage(), {"version": "3.1.1"}
         self.peer.write(self.topic, [Message({}, b"0")], retain=True)
@@ -164,6 +176,73 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
                 threading.Thread(target=refuse, args=(listener, answer), daemon=True).start()
                 host = f"127.0.0.1:{listener.getsockname()[1]}"
                 self.assertIn("version=3.1.1", self.consume(self.stage, status=1, host=host).stderr)
+
+
+class ShortQueue(unittest.TestCase):
+    """A Mosquitto that keeps ten messages for a subscriber, between a device's store and a centre's."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.peer_class = mqtt_peer.Mqtt
+        Contract.setUpClass.__func__(cls)
+        cls.peer.stop()
+        settings = cls.peer.folder / "mosquitto.conf"
+        settings.write_text(re.sub(r"max_queued_messages \d+", "max_queued_messages 10", settings.read_text()))
+        cls.peer.start()
+
+    def setUp(self):
+        self.device, self.centre = (self.enterContext(contextlib.closing(Stage())) for _ in range(2))
+        self.topic, self.numbers = self._testMethodName[5:40], itertools.count()
+        self.source = self.peer.plain_source(self.topic + "/%23")
+        self.drain()
+
+    def drain(self):
+        return self.centre.waybill("consume", self.source, "--drain").stderr
+
+    def send(self, count, topic="a", *words):
+        self.device.put(event(number, number, topic=topic) for number in itertools.islice(self.numbers, count))
+        self.device.waybill("relay", "--drain", "--to", self.peer.url(self.topic + "/{topic}", **PATIENT), *words)
+
+    def test_dropped_messages_are_counted_once_although_both_sides_restart(self):
+        self.send(25)
+        self.assertNotIn("lost", self.drain())
+        dropped = 25 - self.centre.count()
+        self.send(1)
+        self.assertRegex(self.drain(), f"warning {dropped} messages lost: .*/a': .*max_queued_messages")
+        self.send(1)
+        self.assertNotIn("lost", self.drain())
+        self.assertEqual([one["messages"] for one in self.centre.stats()["source_losses"]], [dropped])
+
+    def test_no_loss_is_reported_for_several_workers_a_killed_relay_or_a_copied_store(self):
+        self.send(3, "a", "--workers", "3", "--batch", "1")
+        self.send(2, "b")
+        shutil.copy(self.device.folder / "events.db", copy := self.device.folder / "copy.db")
+        self.device.put([event("killed", topic="a")])
+        relay = self.device.run("relay", "--to", self.peer.url(self.topic + "/{topic}", **PATIENT))
+        self.device.wait_for_delivery()
+        relay.kill()
+        relay.wait()
+        self.assertNotIn("lost", self.drain())
+        self.send(2)
+        for file in self.device.folder.glob("events.db*"):
+            file.unlink()
+        copy.rename(self.device.folder / "events.db")
+        self.send(2)
+        self.assertNotIn("lost", self.drain())
+        self.assertEqual(self.centre.count(), 10)
+
+    def test_no_loss_is_reported_when_two_processes_of_a_store_take_the_session_in_turns(self):
+        first = self.centre.run("consume", self.source)
+        self.send(2)
+        self.centre.wait(lambda: self.centre.count() == 2)
+        first.send_signal(signal.SIGSTOP)
+        self.send(3)
+        self.drain()
+        first.send_signal(signal.SIGCONT)
+        self.centre.wait(lambda: "taken the session" in self.centre.log())
+        self.send(1)
+        self.centre.wait(lambda: self.centre.count() == 6)
+        self.assertEqual((stop(first), self.centre.stats().get("source_losses", [])), (0, []))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from peer import PATIENCE, Peer, from_headers, with_content_type
 
 class Nats(Peer):
     kind, prefix = "nats", "ce-"
+    has_groups = True
 
     def attribute(self, message, name):
         return unquote(super().attribute(message, name))

@@ -3,20 +3,26 @@
 import contextlib
 import json
 import os
+import re
 import signal
+import socket
 import sqlite3
 import unittest
 
 import nats_peer
 from consume_contract import ConsumeContract
-from contract import PATIENT, Bounded, Contract
+from contract import PATIENT, Bounded, Contract, Grouped
 from peer import PATIENCE, Message
 from service_contract import ServiceContract
 from source_contract import SourceContract
 from stage import stop
 
 
-class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, unittest.TestCase):
+def group_named_in(log):
+    return re.search(r"this store's group is (\S+)", log)[1]
+
+
+class Nats(Contract, Grouped, Bounded, SourceContract, ConsumeContract, ServiceContract, unittest.TestCase):
     peer_class = nats_peer.Nats
     says_missing, says_wrong_password, says_forbidden = "no .*stream", "Auth", "Permissions Violation"
     says_full = "maximum messages"
@@ -136,10 +142,75 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
             self.write_numbers([number])
             self.assertEqual("may be lost" in self.take(1), said)
 
+    def test_unread_messages_removed_by_the_limit_of_a_subject_are_reported_but_no_others(self):
+        other = "other-" + self.topic
+        self.remake(max_msgs_per_subject=3, discard="old", subjects=[self.topic, other, "kept"])
+        self.peer.write("kept", [Message({}, b"")])  # The stream's first message stays, so its start tells nothing.
+        self.write_numbers(range(5))
+        self.assertNotIn("lost", self.take(1, in_flight=1))
+        self.assertNotIn("lost", self.take(2))
+        for others, ours, is_lost in (2, 3, False), (5, 2, False), (0, 4, True), (5, 9, True), (1, 1, False):
+            with self.subTest(others=others, ours=ours):
+                self.peer.write(other, [Message({}, b"")] * others)
+                self.write_numbers(range(ours))
+                self.assertEqual("max_msgs_per_subject" in self.take(min(ours, 3)), is_lost)
+        self.assertEqual([one["uncounted"] for one in self.stage.stats()["source_losses"]], [2])
+
+    def test_the_limit_of_a_subject_is_counted_if_the_source_reads_the_whole_stream(self):
+        self.remake(max_msgs_per_subject=2, discard="old")
+        self.write_numbers([0])
+        self.take(1)
+        self.write_numbers(range(5))
+        self.assertIn("3 messages lost", self.take(2))
+
+    def test_a_store_keeps_its_group_when_its_origin_or_the_hosts_change(self):
+        self.stage.waybill("init", "--origin", "site.a/7")
+        self.write_numbers([0])
+        group = group_named_in(self.take(1))
+        self.assertRegex(group, "^waybill-site_a_7-[0-9a-f]{8}$")
+        self.stage.execute("UPDATE waybill_note SET value = 'another' WHERE value = 'site.a/7'")
+        self.write_numbers([1])
+        said = self.take(1, host=f"localhost:{self.peer.port}")
+        self.assertEqual((group_named_in(said), "seen before 0" in said), (group, True))
+
+    def test_each_inbox_and_each_subject_of_a_store_has_its_own_group(self):
+        self.remake(subjects=[self.topic, "second"])
+        for topic in self.topic, "second":
+            self.peer.write(topic, [self.cloudevent(topic)])
+            for inbox in "billing", "audit":
+                url = self.peer.source(topic, **PATIENT)
+                printed = self.stage.waybill("consume", url, "--drain", "--count", "1", "--inbox", inbox).stdout
+                self.assertIn(f'"C{topic}"', printed)
+
+    def test_a_store_that_has_read_in_the_shared_group_stays_in_it(self):
+        self.topic = "old"  # The name of its note is then not shortened.
+        self.peer.create(self.topic)
+        self.write_numbers([0])
+        self.take(1, group="waybill")
+        # Earlier releases kept that place under the URL without a group.
+        self.stage.execute("UPDATE waybill_note SET name = replace(name, '?group=waybill', '')")
+        for number, host in enumerate([None, f"localhost:{self.peer.port}"], 1):
+            self.write_numbers([number])
+            self.assertRegex(self.take(1, host=host), "(?s)goes on in the group 'waybill'.*seen before 0")
+
+    def test_an_event_number_with_a_line_break_is_dead_where_it_would_be_a_plain_header(self):
+        self.put(range(1), event_no="a\nb")
+        self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}", mode="minimal"), status=None)
+        self.assertEqual(self.stage.count("fail_reason LIKE '%line break%'"), 1)
+
+    def test_a_repeated_header_keeps_all_its_values(self):
+        headers = b"NATS/1.0\r\nvia: a\r\nvia: b\r\n\r\n"
+        with socket.create_connection(("127.0.0.1", self.peer.port), PATIENCE) as line:
+            line.sendall(b'CONNECT {"headers":true}\r\nHPUB %s %d %d\r\n%s1\r\n'
+                         % (self.topic.encode(), len(headers), len(headers) + 1, headers))
+            self.stage.wait(lambda: self.peer.call(lambda streams: streams.stream_info(self.topic)).state.messages)
+        self.take(1)
+        self.assertEqual(self.stage.rows("event_headers"), [('{"via":["a","b"]}',)])
+
     def test_a_deleted_consumer_resumes_and_a_recreated_stream_is_reported(self):
         self.write_numbers(range(3))
-        self.take(3)
-        self.peer.call(lambda streams: streams.delete_consumer(self.topic, "waybill"))
+        group = group_named_in(self.take(3))
+        self.peer.call(lambda streams: streams.delete_consumer(self.topic, group))
         self.write_numbers([3])
         self.assertRegex(self.take(1), "seen before 0, kept as dead 0$")
         self.make_anew([4])
@@ -157,20 +228,20 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
                 "max_expires": 50_000_000, "max_ack_pending": 3}}).encode()))
         numbers = [*range(10), 10**3000, *range(10, 20)]
         self.peer.write(self.topic, [Message({}, f'"{number}"'.encode()) for number in numbers])
-        self.take(21)
+        self.take(21, group="waybill")
         self.assertEqual(self.stage.rows("event_payload"), [(f'"{number}"',) for number in numbers])
 
     def test_messages_dropped_by_max_deliver_are_counted(self):
         self.peer.add_group(self.topic, max_deliver=1, ack_wait=0.5)
         self.write_numbers(range(3))
         self.peer.take_and_leave(self.topic, 2)
-        self.assertRegex(self.take(1), "2 messages lost: .*max_deliver")
+        self.assertRegex(self.take(1, group="waybill"), "2 messages lost: .*max_deliver")
 
     def test_a_full_store_does_not_use_up_max_deliver(self):
         self.peer.add_group(self.topic, max_deliver=1)
         self.write_numbers(range(5))
-        self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain", status=1,
-                           store="sqlite:events.db?max_events=2")
+        url = self.peer.source(self.topic, accept="any", group="waybill", **PATIENT)
+        self.stage.waybill("consume", url, "--drain", status=1, store="sqlite:events.db?max_events=2")
         self.assertEqual(self.peer.group(self.topic).delivered.consumer_seq, 2)
 
     def test_messages_are_marked_in_progress_while_the_consumer_waits_for_room_in_the_store(self):
@@ -180,7 +251,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         async def progress(streams):
             answers = await streams._nc.subscribe(f"$JS.ACK.{self.topic}.>")
             await streams._nc.flush()
-            consumer = self.start_consumer("sqlite:events.db?max_events=1")
+            consumer = self.start_consumer("sqlite:events.db?max_events=1", group="waybill")
             while (await answers.next_msg(PATIENCE)).data != b"+WPI":
                 pass
             return consumer
@@ -190,7 +261,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.peer.add_group(self.topic, ack_wait=600)
         self.write_numbers(range(3))
         self.peer.take_and_leave(self.topic, 1)
-        consumer = self.start_consumer(timeout="500ms")
+        consumer = self.start_consumer(timeout="500ms", group="waybill")
         self.wait_for_log("ack_wait of 10m")
         self.assertEqual((stop(consumer), self.numbers()), (0, []))
 

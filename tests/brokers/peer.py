@@ -32,6 +32,7 @@ class Peer:
     is_source = True  # whether `waybill consume` can read it
     has_positions = True  # of the topics that create() makes
     keeps_for_late_receivers = True  # Otherwise a receiver gets only what is published after it has subscribed.
+    has_groups = False  # whether a source has the option `group`
     crash_signal = signal.SIGKILL
 
     def __init__(self, folder):

@@ -9,6 +9,7 @@ from peer import Message, Peer
 
 class Rocketmq(Peer):
     kind, prefix, login = "rocketmq", "CE_", "waybill:waybill"
+    has_groups = True
     java = None
 
     def ask(self, verb, topic, **more):

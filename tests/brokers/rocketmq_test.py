@@ -3,12 +3,12 @@
 import unittest
 
 import rocketmq_peer
-from contract import Contract, Partitioned
+from contract import Contract, Grouped, Partitioned
 from peer import Message
 from source_contract import SourceContract
 
 
-class Rocketmq(Contract, Partitioned, SourceContract, unittest.TestCase):
+class Rocketmq(Contract, Grouped, Partitioned, SourceContract, unittest.TestCase):
     peer_class = rocketmq_peer.Rocketmq
     logs_in = False
     says_missing, says_wrong_password, says_forbidden = "no such topic", "signature", "has no permission"
@@ -25,6 +25,11 @@ class Rocketmq(Contract, Partitioned, SourceContract, unittest.TestCase):
         self.stage.wait(lambda: self.stage.count("fail_reason LIKE '%U+0001%'"))
         self.finish(relay, but=1)
         self.check_native(*self.audit())
+
+    def test_a_senders_property_in_capitals_is_consumed_and_the_brokers_own_are_not(self):
+        self.peer.write(self.topic, [Message({"TENANT_ID": "7"}, b"1")])
+        self.consume(self.stage, accept="any")
+        self.assertEqual(self.stage.rows("event_headers"), [('{"TENANT_ID":"7"}',)])
 
     def test_the_sharding_key_is_the_aggregate(self):
         self.peer.write(self.topic, [Message({"__SHARDINGKEY": "order-7"}, b"1")])

@@ -109,12 +109,12 @@ class ServiceContract:
 
     def test_consume_with_inbox_exits_when_stdout_is_closed_and_the_next_run_gets_the_message(self):
         self.peer.add_group(self.topic, ack_wait=0.2)
-        consumer = self.start_printing()
+        consumer = self.start_printing(group="waybill")
         consumer.stdout.close()
         self.write_numbers([7])
         self.assertEqual(consumer.wait(PATIENCE), 1)
         self.assertIn("could not write to standard output", self.stage.log())
-        again = self.consume(self.stage, "--inbox", "test", "--count", "1", accept="any")
+        again = self.consume(self.stage, "--inbox", "test", "--count", "1", accept="any", group="waybill")
         self.assertEqual(json.loads(again.stdout)["data"], 7)
 
     def test_sighup_reloads_a_changed_configuration_and_keeps_the_old_one_if_the_new_one_is_invalid(self):

@@ -11,7 +11,7 @@ import time
 
 from contract import PATIENT
 from peer import Message
-from stage import FAILED, stop
+from stage import FAILED, event, stop
 from stream import faults_of_stream, wait_for_first_try, writer_of
 
 LISTEN = ["--listen", "127.0.0.1:0"]
@@ -74,6 +74,16 @@ class SourceContract:
 
         self.assertEqual(faults_of_stream(writer_of(sender), join, lambda: sender.log() + self.stage.log(),
                                           misses_the_start=not self.peer.keeps_for_late_receivers), [])
+
+    def test_headers_that_the_broker_would_drop_or_act_on_reach_another_store(self):
+        self.subscribe()
+        sent = [{"empty": ""}, {"contenttype": "mine"}, {"123": "digits"}, {"data": "d", "status": "s"},
+                {"DELAY": "1", "x-death": "none", "lines": "a\nb"}, {f"h{at}": "v" for at in range(70)}]
+        self.stage.put(event(at, 1, topic=self.topic, event_headers=headers) for at, headers in enumerate(sent))
+        self.finish(self.relay())
+        copy = self.new_stage()
+        self.consume(copy)
+        self.assertEqual([json.loads(headers or "{}") for (headers,) in copy.rows("event_headers")], sent)
 
     def test_source_waits_for_room_in_the_store(self):
         self.subscribe()

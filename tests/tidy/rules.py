@@ -40,6 +40,7 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/service/attribution_test.cpp": "core/src/reconcile/attribution.hpp",
                    "tests/transports/broker_place_test.cpp": "transports/src/broker/partition_position.hpp",
                    "tests/transports/broker_socket_test.cpp": "transports/src/broker/curl_socket.hpp",
+                   "tests/transports/mqtt_numbering_test.cpp": "transports/src/mqtt/mqtt_numbering.hpp",
                    "tests/transports/redis_replication_test.cpp": "transports/src/redis/replication.hpp",
                    "tests/sources/log_positions_test.cpp": "transports/src/source/log_positions.hpp",
                    "tests/sources/log_test.cpp": "transports/src/source/buffered_events.hpp",

@@ -163,13 +163,30 @@ TEST_CASE("in Debezium JSON mode, a key is sent as a number only if its column a
   CHECK(message_of(event, "orders?mode=debezium-json").key == R"("7a")");
 }
 
-TEST_CASE("an event's headers are sent with the message, except reserved or malformed ones") {
+TEST_CASE("in Debezium mode, a header that can't be sent under its own name travels in waybillheaders") {
   const std::string left_out =
       GENERATE(as<std::string>{}, '"' + std::string(129, 'n') + R"(":1)", R"("two words":1)", R"("CC":"other")",
-               R"("nothing":null)", R"("CE_contenttype":"a/b")", R"("id":"other")", R"("lines":"a\nb")");
+               R"("CE_contenttype":"a/b")", R"("id":"other")", R"("lines":"a\nb")", R"("waybillheaders":"mine")");
   Event event = paid();
   event.event_headers = R"({"tenant":"eu",)" + left_out + '}';
-  CHECK(message_of(event, "orders?mode=debezium").headers == std::vector<Pair>{{"id", "E1"}, {"tenant", "eu"}});
+  CHECK(message_of(event, "orders?mode=debezium").headers ==
+        std::vector<Pair>{{"id", "E1"}, {"tenant", "eu"}, {"waybillheaders", *event.event_headers}});
+}
+
+TEST_CASE("in Debezium mode, waybillheaders is added beyond 64 headers, but not for a null or Waybill's own remark") {
+  const std::size_t count = GENERATE(62U, 63U);
+  Event event = paid();
+  event.event_headers = R"({"nothing":null,"waybill:keytype":"number")";
+  for (std::size_t at = 0; at < count; ++at) *event.event_headers += ",\"h" + std::to_string(at) + "\":1";
+  *event.event_headers += '}';
+  CHECK(header_names(message_of(event, "orders?mode=debezium")).back() == (count == 62 ? "h61" : "waybillheaders"));
+}
+
+TEST_CASE("an extension whose name collides with the binding's content type is restored by the receiver") {
+  Event event = paid();
+  event.event_headers = R"({"contenttype":"mine"})";
+  CHECK(brokers::binary_event(kWithTopics.binding, message_of(event, "orders")).value().event_headers ==
+        event.event_headers);
 }
 
 TEST_CASE("a message is read as a binary-mode CloudEvent only if it has the headers and is not structured") {

@@ -44,7 +44,7 @@ constexpr std::chrono::minutes kBlockedNoticeLifetime{2};
 
 /// RabbitMQ writes these into a message, and its clients and plugins act on them. Those that a publisher is meant to
 /// set, such as `x-delay`, are not among them.
-bool is_reserved_by_rabbitmq(std::string_view name) {
+bool is_reserved_by_rabbitmq(std::string_view name, std::string_view /*value*/) {
   constexpr std::array<std::string_view, 6> kNames{"x-death",         "x-delivery-count", "x-acquired-count",
                                                    "x-stream-offset", "x-received-from",  "x-shovelled"};
   return std::find(kNames.begin(), kNames.end(), name) != kNames.end() || name.starts_with("x-first-death-") ||
@@ -147,8 +147,7 @@ class AmqpProducer final : public IProducer {
   void publish(amqp_channel_t channel, const Message& message) {
     headers_.clear();
     for (const auto& [name, value] : message.headers)
-      if (!is_reserved_by_rabbitmq(name))
-        headers_.push_back({amqp_bytes_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_bytes_view(value)}}});
+      headers_.push_back({amqp_bytes_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_bytes_view(value)}}});
     amqp_basic_properties_t properties{};
     properties._flags = AMQP_BASIC_CONTENT_TYPE_FLAG | AMQP_BASIC_HEADERS_FLAG | AMQP_BASIC_DELIVERY_MODE_FLAG |
                         AMQP_BASIC_MESSAGE_ID_FLAG | AMQP_BASIC_TYPE_FLAG;
@@ -288,6 +287,7 @@ const Broker& amqp_broker() {
                    check_amqp},
       .consumer = {"[USER@]HOST:PORT/VHOST?queue=NAME", kAmqpConsumerOptions, connect_amqp_consumer,
                    check_amqp_consumer},
+      .excludes_header = is_reserved_by_rabbitmq,
   };
   return broker;
 }

@@ -5,17 +5,29 @@
 // unacknowledged messages the broker may send. A "subscription" here is AMQP's basic.consume.
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <deque>
 
 #include "amqp/amqp_connection.hpp"
 #include "amqp/amqp_read_position.hpp"
 #include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
+#include "shaping/json_text.hpp"
+#include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::brokers {
 namespace {
 
-/// Returns nullopt for a kind of value that no attribute can have.
+template <class Number>
+std::string amqp_number_text(Number number) {
+  std::array<char, 32> digits{};
+  return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr};
+}
+
+std::string amqp_nested_json(const amqp_field_value_t& field, std::size_t depth);
+
+/// Returns nullopt for a field without a value.
 std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
   constexpr std::uint64_t kLastSecond = 253'402'300'799;  // of the year 9999
   switch (field.kind) {
@@ -26,18 +38,59 @@ std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
       return field.value.boolean != 0 ? "true" : "false";
     case AMQP_FIELD_KIND_I8:
       return std::to_string(field.value.i8);
+    case AMQP_FIELD_KIND_U8:
+      return std::to_string(field.value.u8);
     case AMQP_FIELD_KIND_I16:
       return std::to_string(field.value.i16);
+    case AMQP_FIELD_KIND_U16:
+      return std::to_string(field.value.u16);
     case AMQP_FIELD_KIND_I32:
       return std::to_string(field.value.i32);
+    case AMQP_FIELD_KIND_U32:
+      return std::to_string(field.value.u32);
     case AMQP_FIELD_KIND_I64:
       return std::to_string(field.value.i64);
+    case AMQP_FIELD_KIND_U64:
+      return std::to_string(field.value.u64);
+    case AMQP_FIELD_KIND_F32:
+      return amqp_number_text(field.value.f32);
+    case AMQP_FIELD_KIND_F64:
+      return amqp_number_text(field.value.f64);
+    case AMQP_FIELD_KIND_DECIMAL:  // The library declares the digits as unsigned, but RabbitMQ's clients sign them.
+      return std::to_string(static_cast<std::int32_t>(field.value.decimal.value)) + "e-" +
+             std::to_string(field.value.decimal.decimals);
     case AMQP_FIELD_KIND_TIMESTAMP:
-      if (field.value.u64 > kLastSecond) return std::nullopt;
+      if (field.value.u64 > kLastSecond) return std::to_string(field.value.u64);
       return format_time(Timestamp{std::chrono::seconds{static_cast<std::int64_t>(field.value.u64)}});
+    case AMQP_FIELD_KIND_ARRAY:
+    case AMQP_FIELD_KIND_TABLE:
+      return amqp_nested_json(field, 0);
     default:
       return std::nullopt;
   }
+}
+
+/// Writes an array or a table as JSON, with each plain value in it as a string.
+std::string amqp_nested_json(const amqp_field_value_t& field, std::size_t depth) {
+  constexpr std::size_t kMaxDepth = 100;  // A frame could nest deeply enough to overflow the stack.
+  if (depth > kMaxDepth) return R"("nested too deeply")";
+  std::string list;
+  const auto add = [&](const std::string& more) { list.append(list.empty() ? "" : ",").append(more); };
+  const auto as_string = [](std::string_view bytes) { return transports::json_literal(as_text(bytes)); };
+  if (field.kind == AMQP_FIELD_KIND_ARRAY) {
+    for (const auto& one :
+         std::span(field.value.array.entries, static_cast<std::size_t>(field.value.array.num_entries)))
+      add(amqp_nested_json(one, depth + 1));
+    return '[' + list + ']';
+  }
+  if (field.kind == AMQP_FIELD_KIND_TABLE) {
+    for (const auto& one :
+         std::span(field.value.table.entries, static_cast<std::size_t>(field.value.table.num_entries)))
+      add(as_string(amqp_text(one.key)) + ':' + amqp_nested_json(one.value, depth + 1));
+    return '{' + list + '}';
+  }
+  const std::optional<std::string> text = amqp_value_text(field);
+  return text ? as_string(*text) : "null";
 }
 
 amqp_field_value_t amqp_stream_offset(AmqpReadPosition::StreamStart start) {

@@ -30,6 +30,23 @@ namespace {
 
 constexpr std::size_t kMaxEventHeaders = 64;
 constexpr std::size_t kMaxEventHeaderNameBytes = 128;
+/// It holds the event's headers as one JSON object, if any of them would otherwise be missing from the message.
+constexpr std::string_view kAllHeadersName = "waybillheaders";
+
+/// Returns whether the attribute comes from the event's headers, and so can travel in kAllHeadersName instead.
+bool is_attribute_from_headers(std::string_view name) {
+  constexpr std::array<std::string_view, 13> kFromColumns{
+      "specversion", "id",           "source",      "type",  "subject",    "time",   "aggregatetype",
+      "aggregateid", "eventversion", "eventsource", "topic", "routingkey", "traceid"};
+  return !name.starts_with("waybill") && std::ranges::find(kFromColumns, name) == kFromColumns.end();
+}
+
+/// Valid JSON has control characters only as white space.
+std::string all_headers_on_one_line(const Event& event) {
+  std::string json = event.event_headers.value_or("{}");
+  std::ranges::replace_if(json, is_json_blank, ' ');
+  return json;
+}
 
 bool has_header_prefix(std::string_view text, std::string_view front) {
   return same_header_name(text.substr(0, front.size()), front);
@@ -101,6 +118,7 @@ MessageWriter::Mode MessageWriter::mode_named(std::string_view name) {
 
 MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
     : binding_(broker.binding),
+      excludes_header_(broker.excludes_header),
       mode_(mode_named(mode_of(broker, settings))),
       is_topic_from_url_path_(broker.topic_option.empty()),
       topic_template_(is_topic_from_url_path_ ? settings.path : template_in_option(settings, broker.topic_option)),
@@ -153,7 +171,7 @@ void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, 
   } else {
     message.body = body_of(event.event_payload);
     if (adds_origin) message.headers.emplace_back("waybillorigin", origin);
-    attributes_to_binding_headers(message);
+    attributes_to_binding_headers(event, message);
   }
 }
 
@@ -189,33 +207,53 @@ void MessageWriter::put_content_type(std::string type, Message& message) const {
 
 /// Takes a message whose headers are bare CloudEvents attributes, and gives them the binding's prefix and encoding.
 /// `datacontenttype` becomes the protocol's own content type.
-void MessageWriter::attributes_to_binding_headers(Message& message) const {
+void MessageWriter::attributes_to_binding_headers(const Event& event, Message& message) const {
   const auto found = header_named(message.headers, "datacontenttype");
   std::string type = std::move(found->second);
   message.headers.erase(found);
+  for (Attribute& one : message.headers) one.first.insert(0, binding_.prefix);
+  // RocketMQ's content type header has the prefix too, so an extension named `contenttype` would collide with it.
+  const auto cannot_travel = [&](const Attribute& one) {
+    return (one.first == binding_.content_type || is_excluded(one.first, one.second)) &&
+           is_attribute_from_headers(std::string_view{one.first}.substr(binding_.prefix.size()));
+  };
+  if (std::erase_if(message.headers, cannot_travel) > 0) {
+    std::string name = std::string{binding_.prefix}.append(kAllHeadersName);
+    if (header_named(message.headers, name) == message.headers.end())
+      message.headers.emplace_back(std::move(name), all_headers_on_one_line(event));
+  }
   const auto is_plain = [](char c) { return transports::kInHeader.has(c); };
-  for (auto& [name, value] : message.headers) {
-    name.insert(0, binding_.prefix);
+  for (auto& [name, value] : message.headers)
     if (binding_.percent_encoded && !std::all_of(value.begin(), value.end(), is_plain))
       percent_encode(std::exchange(value, {}), transports::kInHeader, value);
-  }
-  // RocketMQ's content type header has the prefix too, so an extension named `contenttype` would collide with it.
-  std::erase_if(message.headers, [&](const Attribute& one) { return one.first == binding_.content_type; });
   put_content_type(std::move(type), message);
 }
 
+bool MessageWriter::can_send_as_plain_header(const std::string& name, const std::string& value) const {
+  if (name.size() > kMaxEventHeaderNameBytes || !transports::is_header_name(name) || is_reserved_header(name) ||
+      same_header_name(name, binding_.content_type) || is_excluded(name, value) || printable_line(value) != value)
+    return false;
+  if (mode_ == Mode::binary) return attribute_named_by(binding_, name).empty();
+  // In Debezium's formats, the header `id` holds the event number.
+  return mode_ == Mode::structured || (name != "id" && name != kAllHeadersName);
+}
+
 /// Adds the event's headers for consumers that don't know CloudEvents. Those left out are still among the attributes.
+/// Debezium's formats have no attributes, so there they get kAllHeadersName.
 void MessageWriter::put_event_headers(const Event& event, Message& message) const {
-  for (auto& [name, json] : json_fields(*event.event_headers, kMaxEventHeaders)) {
-    if (name.size() > kMaxEventHeaderNameBytes || !transports::is_header_name(name) || is_reserved_header(name))
-      continue;
-    if (json == "null" || same_header_name(name, binding_.content_type)) continue;
-    if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
-    // In Debezium's formats, the header `id` holds the event number.
-    if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;
+  JsonFields members = json_fields(*event.event_headers, kMaxEventHeaders + 1);
+  bool is_any_left_out = members.size() > kMaxEventHeaders;
+  if (is_any_left_out) members.pop_back();
+  for (auto& [name, json] : members) {
+    if (json == "null" || name.starts_with("waybill:")) continue;  // The latter are Waybill's own remarks.
     std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
-    if (printable_line(value) == value) message.headers.emplace_back(std::move(name), std::move(value));
+    if (can_send_as_plain_header(name, value))
+      message.headers.emplace_back(std::move(name), std::move(value));
+    else
+      is_any_left_out = true;
   }
+  if (is_any_left_out && mode_ != Mode::binary && mode_ != Mode::structured)
+    message.headers.emplace_back(kAllHeadersName, all_headers_on_one_line(event));
 }
 
 std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span<const Event> events) {

@@ -37,10 +37,15 @@ class MessageWriter {
   void put_minimal(const Event& event, std::string_view origin, Message& message) const;
   void put_as_debezium(const Event& event, Message& message) const;
   void put_content_type(std::string type, Message& message) const;
-  void attributes_to_binding_headers(Message& message) const;
+  void attributes_to_binding_headers(const Event& event, Message& message) const;
   void put_event_headers(const Event& event, Message& message) const;
+  [[nodiscard]] bool can_send_as_plain_header(const std::string& name, const std::string& value) const;
+  [[nodiscard]] bool is_excluded(std::string_view name, std::string_view value) const {
+    return excludes_header_ != nullptr && excludes_header_(name, value);
+  }
 
   Binding binding_;
+  decltype(Broker::excludes_header) excludes_header_;
   Mode mode_;
   bool is_topic_from_url_path_;
   NameTemplate topic_template_;

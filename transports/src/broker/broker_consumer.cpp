@@ -4,14 +4,17 @@
 #include <limits>
 
 #include "broker/connector.hpp"
+#include "broker/default_group.hpp"
 
 namespace waybill::brokers {
 namespace {
 
 class ReconnectingConsumer final : public IConsumer {
  public:
-  ReconnectingConsumer(const Broker& broker, const Url& url, std::string reader, std::string checkpoint)
-      : connector_(broker, broker.consumer, url) {
+  ReconnectingConsumer(const Broker& broker, const Url& url, std::string reader, std::string checkpoint,
+                       std::function<std::string()> read_stored_checkpoint)
+      : connector_(broker, broker.consumer, with_default_group(broker, url, kSharedGroup)) {
+    connector_.set_checkpoint_reader(std::move(read_stored_checkpoint));
     connector_.set_reader(std::move(reader));
     connector_.set_checkpoint(std::move(checkpoint));
   }
@@ -91,8 +94,9 @@ std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url) {
 }
 
 std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url, std::string reader,
-                                         std::string checkpoint) {
-  return std::make_unique<ReconnectingConsumer>(broker, url, std::move(reader), std::move(checkpoint));
+                                         std::string checkpoint, std::function<std::string()> read_stored_checkpoint) {
+  return std::make_unique<ReconnectingConsumer>(broker, url, std::move(reader), std::move(checkpoint),
+                                                std::move(read_stored_checkpoint));
 }
 
 }  // namespace waybill::brokers

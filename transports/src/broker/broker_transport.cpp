@@ -14,6 +14,7 @@
 #include "broker/binding.hpp"
 #include "broker/connector.hpp"
 #include "broker/late_receipts.hpp"
+#include "broker/producer_checkpoints.hpp"
 #include "broker/repeats.hpp"
 #include "common/store_origin.hpp"
 #include "waybill/sender.hpp"
@@ -51,7 +52,12 @@ class BrokerTransport final : public ITransport, private ISender {
   BrokerTransport(const Broker& broker, const Url& url, const OpenContext& context)
       : connector_(broker, broker.producer, url),
         writer_(broker, connector_.settings()),
+        checkpoints_(broker, connector_.settings(), context),
         read_identity_(transports::store_identity_reader(context)) {}
+  ~BrokerTransport() override {
+    connector_.disconnect();
+    checkpoints_.leave(connector_.settings().checkpoint);
+  }
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     return deliver_batch(*this, events, budget, timeout_);
@@ -146,7 +152,7 @@ class BrokerTransport final : public ITransport, private ISender {
     Message message;
     try {
       if (read_identity_) identity_ = read_identity_();
-      read_identity_ = nullptr;
+      if (std::exchange(read_identity_, nullptr)) connector_.set_checkpoint(checkpoints_.take());
       message = writer_.write(*delivery.event, identity_);
     } catch (const InvalidEvent& error) {
       return window_->end(delivery, Outcome::rejected(error.what()));
@@ -439,6 +445,7 @@ class BrokerTransport final : public ITransport, private ISender {
   InFlightMessages awaiting_late_receipt_;
   Connector<IProducer> connector_;
   const MessageWriter writer_;
+  const ProducerCheckpoints checkpoints_;
   const EndpointFields endpoint_fields_{writer_.endpoint_fields()};
   const Duration timeout_{connector_.settings().timeout};
   std::function<transports::StoreIdentity()> read_identity_;  ///< It is empty once `identity_` has been read.

@@ -3,6 +3,7 @@
 // block without one, so those calls run on a separate thread.
 
 #include <algorithm>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -35,6 +36,7 @@ class Connector {
   /// These apply to later connections.
   void set_reader(std::string name) { settings_.reader = std::move(name); }
   void set_checkpoint(std::string text) { settings_.checkpoint = std::move(text); }
+  void set_checkpoint_reader(std::function<std::string()> read) { settings_.read_stored_checkpoint = std::move(read); }
   /// Returns nullptr while there is no connection. An attempt's client counts only once connect() has joined its
   /// thread.
   [[nodiscard]] Client* client() const { return attempt_ && !thread_.joinable() ? attempt_->client.get() : nullptr; }
@@ -56,9 +58,12 @@ class Connector {
     return *attempt_->client;
   }
 
-  /// Drops a client that has failed. An attempt to connect that is still running goes on.
+  /// Drops a client that has failed. An attempt to connect that is still running goes on. A producer's checkpoint is
+  /// left in settings().
   void disconnect() {
-    if (client() != nullptr) release_client_and_attempt();
+    if (client() == nullptr) return;
+    if constexpr (kRole == Role::producer) settings_.checkpoint = client()->checkpoint();
+    release_client_and_attempt();
   }
 
   /// Returns the reason with the broker's name and address in front.
@@ -121,6 +126,7 @@ class Connector {
     }
     attempt_->settings.reader = settings_.reader;
     attempt_->settings.checkpoint = settings_.checkpoint;
+    attempt_->settings.read_stored_checkpoint = settings_.read_stored_checkpoint;
     std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
     std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempt_count_++ % hosts.size()),
                 hosts.end());

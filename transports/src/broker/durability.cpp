@@ -30,8 +30,8 @@ void check_url_durability(std::string_view scheme, const Options& options, Durab
   if (options.text("version") != "5")
     report.warn("MQTT 3.1.1 can't refuse a message, so a broker may confirm one for a forbidden topic, and drop it",
                 "use MQTT 5 if the broker has it");
-  else if (options.text("no_subscriber") == "deliver")
-    report.note("a message without a subscriber is dropped; no_subscriber=wait keeps its event");
+  else if (options.text("no_subscriber") == "deliver" && !options.boolean("retain"))
+    report.warn("with no_subscriber=deliver, a message that nobody subscribes to is dropped", "leave the option out");
   report.note("a message survives a crash only if the broker has saved it, which MQTT can't ask about");
 }
 

@@ -39,7 +39,7 @@ constexpr auto kKafkaProducerOptions = with_client_options<4>({{
 }});
 
 constexpr auto kKafkaConsumerOptions = with_client_options<2>({{
-    {"group", OptionType::text, "waybill", "the consumer group"},
+    {"group", OptionType::text, "", "the consumer group; by default it is named after the store"},
     {"from", OptionType::choice, "earliest", "where the consumer group starts in a topic that it has not read before",
      "earliest|latest"},
 }});
@@ -61,8 +61,8 @@ void check_kafka_producer(const Settings& settings) {
 }
 
 void check_kafka_consumer(const Settings& settings) {
-  if (settings.path.empty() || settings.options.text("group").empty())
-    throw ConfigError("name a topic and a group: kafka://HOST/TOPIC[,TOPIC...]?group=waybill");
+  if (settings.options.given("group") && settings.options.text("group").empty())
+    throw ConfigError("kafka: group can't be empty; name one, or leave the option out");
   check_kafka(settings);
   KafkaClient::validate_settings(RD_KAFKA_CONSUMER, settings, kafka_consumer_properties(settings));
 }
@@ -79,7 +79,8 @@ const Broker& kafka_broker() {
                              .producer = {"[USER@]HOST[:PORT][,HOST...]/TOPIC", kKafkaProducerOptions,
                                           connect_kafka_producer, check_kafka_producer},
                              .consumer = {"[USER@]HOST[:PORT][,HOST...]/TOPIC[,TOPIC...]", kKafkaConsumerOptions,
-                                          connect_kafka_consumer, check_kafka_consumer}};
+                                          connect_kafka_consumer, check_kafka_consumer},
+                             .reader_option = kGroupOption};
   return broker;
 }
 

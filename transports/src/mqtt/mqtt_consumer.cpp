@@ -6,11 +6,16 @@
 // - the id of the last run, which is saved as the checkpoint;
 // - kLegacySharedClientId, if the store has no lasting name (Settings::reader);
 // - what choose_session() decides, usually an id derived from the store's name and the topic filter.
+//
+// The checkpoint's first line is the client id. A second one, if any, has the counts of the MqttGapFinder.
 
 #include <algorithm>
+#include <optional>
+#include <set>
 
 #include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
+#include "mqtt/mqtt_numbering.hpp"
 #include "mqtt/mqtt_session.hpp"
 
 namespace waybill::brokers {
@@ -19,23 +24,27 @@ namespace {
 /// Earlier releases gave this client id to every consumer that named none.
 constexpr const char* kLegacySharedClientId = "waybill";
 
+/// Returns how many of the filter's levels name a shared subscription, and so are not part of the topic.
+int shared_subscription_levels(std::string_view filter) {
+  return filter.starts_with("$share/") ? 2 : filter.starts_with("$queue/") ? 1 : 0;
+}
+
+std::string client_id_in(std::string_view checkpoint) { return std::string{cut_word(checkpoint, '\n')}; }
+
 bool mqtt_filter_matches(std::string_view filter, const std::string& topic) {
-  // These prefixes name a shared subscription, and are not part of the topic.
-  for (int names = filter.starts_with("$share/") ? 2 : filter.starts_with("$queue/") ? 1 : 0; names > 0; --names)
-    cut_word(filter, '/');
+  for (int names = shared_subscription_levels(filter); names > 0; --names) cut_word(filter, '/');
   bool matches = false;
   libmosquitto().mosquitto_topic_matches_sub(std::string{filter}.c_str(), topic.c_str(), &matches);
   return matches;
 }
 
-/// The broker finds a session by its client id, so that id is this consumer's checkpoint.
 class MqttConsumer final : public IConsumer {
  public:
   MqttConsumer(const Settings& settings, const Host& host) : settings_(settings), host_(host) {
     if (settings.options.given("client_id"))
       connect_and_subscribe(settings.options.text("client_id"));
     else if (!settings.checkpoint.empty())
-      connect_and_subscribe(settings.checkpoint);
+      connect_and_subscribe(client_id_in(settings.checkpoint));
     else if (settings.reader.empty())
       connect_and_subscribe(kLegacySharedClientId);
     else
@@ -58,6 +67,7 @@ class MqttConsumer final : public IConsumer {
     require_subscription();
     if (must_check_topic_filter_) require_messages_for_this_store(received.messages);
     if (received.messages.empty()) ping_if_due();
+    find_gaps(received.messages, std::exchange(received.stamps, {}));
     received.body_bytes = 0;
     unacknowledged_ids_ = std::exchange(received.packet_ids, {});
     return std::exchange(received.messages, {});
@@ -81,9 +91,40 @@ class MqttConsumer final : public IConsumer {
   [[nodiscard]] bool ready() const override { return subscribed_; }
   [[nodiscard]] std::string trouble() const override { return warning_; }
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
-  [[nodiscard]] std::string checkpoint() const override { return subscribed_ ? client_id_ : ""; }
+  [[nodiscard]] std::string checkpoint() const override {
+    // The session's messages come before the SUBACK, and their counts must be stored before they are acknowledged.
+    return !counts_text_.empty() ? client_id_ + '\n' + counts_text_ : subscribed_ ? client_id_ : "";
+  }
 
  private:
+  /// Returns the counts that this session has reached. They are read only after connecting, because until then another
+  /// process of the same store may have had the session. One that the broker has forgotten is reported as a whole.
+  [[nodiscard]] std::string stored_counts() const {
+    const std::string text =
+        settings_.read_stored_checkpoint ? settings_.read_stored_checkpoint() : settings_.checkpoint;
+    std::string_view counts = text;
+    return cut_word(counts, '\n') == client_id_ && session_->received().session_present ? std::string{counts} : "";
+  }
+
+  void find_gaps(const std::vector<Message>& messages, const std::vector<std::string>& stamps) {
+    // 3.1.1 does not show the numbers, and a shared subscription gets only some of them.
+    if (speaks_mqtt_3(settings_) || shared_subscription_levels(settings_.path) > 0) return;
+    if (!gap_finder_) gap_finder_.emplace(counts_text_ = stored_counts());
+    if (messages.empty()) return;
+    std::uint64_t missing = 0;
+    std::set<std::string_view> topics;
+    for (std::size_t at = 0; at < messages.size(); ++at) {
+      const std::uint64_t gap = gap_finder_->note_received(messages[at].topic, stamps[at]);
+      missing += gap;
+      if (gap > 0) topics.insert(messages[at].topic);
+    }
+    counts_text_ = gap_finder_->checkpoint();
+    if (missing == 0) return;
+    losses_.push_back({missing, "topic '" + std::string{*topics.begin()} + (topics.size() > 1 ? "' and others" : "'") +
+                                    ": the broker confirmed them to their sender and then dropped them, as Mosquitto "
+                                    "does beyond max_queued_messages"});
+  }
+
   [[nodiscard]] Duration keep_alive_interval() const {
     return std::chrono::seconds{session_->received().keep_alive_seconds};
   }
@@ -92,7 +133,7 @@ class MqttConsumer final : public IConsumer {
   void connect_and_subscribe(std::string id) {
     client_id_ = std::move(id);
     session_ = std::make_unique<MqttSession>(settings_, host_, Role::consumer, client_id_);
-    const bool is_known = settings_.checkpoint == client_id_;
+    const bool is_known = client_id_in(settings_.checkpoint) == client_id_;
     if (is_known && !session_->received().session_present)
       losses_.push_back({std::nullopt, "filter '" + settings_.path + "': the broker has forgotten the session '" +
                                            client_id_ + "', and with it what was published since"});
@@ -218,6 +259,8 @@ class MqttConsumer final : public IConsumer {
   std::string client_id_;
   std::unique_ptr<MqttSession> session_;
   std::vector<int> unacknowledged_ids_;  ///< These are the packet identifiers of the last receive().
+  std::optional<MqttGapFinder> gap_finder_;
+  std::string counts_text_;  ///< The checkpoint of `gap_finder_`.
   std::vector<Loss> losses_;
   std::string warning_;  ///< The warning is the trouble() of the first receive() only.
   bool has_shown_warning_{false};

@@ -34,6 +34,14 @@ std::string copy_and_free_c_string(char*& text) {
   return owned ? owned.get() : "";
 }
 
+std::string correlation_data_of(const mosquitto_property* list) {
+  void* bytes = nullptr;
+  std::uint16_t size = 0;
+  libmosquitto().mosquitto_property_read_binary(list, MQTT_PROP_CORRELATION_DATA, &bytes, &size, false);
+  const std::unique_ptr<void, void (*)(void*)> owned{bytes, std::free};
+  return owned ? std::string{static_cast<const char*>(bytes), size} : std::string{};
+}
+
 void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* packet, const mosquitto_property* list) {
   const MosquittoApi& api = libmosquitto();
   MqttSession::ReceivedState& received = state_from_user_data(data);
@@ -41,6 +49,8 @@ void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* pack
     return;  // 3.1.1 sends them at each subscription.
   Message& message = received.messages.emplace_back();
   message.topic = packet->topic;
+  // A retained message may be much older than the subscription, so its number says nothing.
+  received.stamps.push_back(packet->retain ? "" : correlation_data_of(list));
   if (packet->payloadlen > 0)
     message.body.assign(static_cast<const char*>(packet->payload), static_cast<std::size_t>(packet->payloadlen));
   char* name = nullptr;

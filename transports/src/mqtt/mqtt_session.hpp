@@ -35,11 +35,13 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_loop_write);
   WAYBILL_IMPORT(mosquitto_message_v5_callback_set);
   WAYBILL_IMPORT(mosquitto_new);
+  WAYBILL_IMPORT(mosquitto_property_add_binary);
   WAYBILL_IMPORT(mosquitto_property_add_int16);
   WAYBILL_IMPORT(mosquitto_property_add_int32);
   WAYBILL_IMPORT(mosquitto_property_add_string);
   WAYBILL_IMPORT(mosquitto_property_add_string_pair);
   WAYBILL_IMPORT(mosquitto_property_free_all);
+  WAYBILL_IMPORT(mosquitto_property_read_binary);
   WAYBILL_IMPORT(mosquitto_property_read_int16);
   WAYBILL_IMPORT(mosquitto_property_read_int32);
   WAYBILL_IMPORT(mosquitto_property_read_string);
@@ -59,6 +61,7 @@ struct MosquittoApi {
   WAYBILL_IMPORT(mosquitto_tls_set);
   WAYBILL_IMPORT(mosquitto_topic_matches_sub);
   WAYBILL_IMPORT(mosquitto_username_pw_set);
+  WAYBILL_IMPORT(mosquitto_validate_utf8);
   WAYBILL_IMPORT(mosquitto_want_write);
   /// The function comes from the OpenSSL that the library is linked with.
   int (*ssl_write)(void*, const void*, int) = library.function<decltype(ssl_write)>("SSL_write");
@@ -101,10 +104,11 @@ class MqttSession {
     std::uint16_t topic_alias_maximum{0};        ///< The broker remembers so many topics by number.
     std::vector<std::pair<int, int>> pubacks{};  ///< Each is a packet identifier and a reason code.
     std::vector<Message> messages{};
-    std::vector<int> packet_ids{};   ///< These are the messages' packet identifiers, with 0 for QoS 0.
-    std::size_t body_bytes{0};       ///< The size of the messages' bodies.
-    bool holds_back_pubacks{false};  ///< While it is set nothing is written, and so no PUBACK.
-    std::string first_error{};       ///< The first error that the library has logged while connecting.
+    std::vector<std::string> stamps{};  ///< The messages' correlation data (mqtt_numbering.hpp), or empty texts.
+    std::vector<int> packet_ids{};      ///< These are the messages' packet identifiers, with 0 for QoS 0.
+    std::size_t body_bytes{0};          ///< The size of the messages' bodies.
+    bool holds_back_pubacks{false};     ///< While it is set nothing is written, and so no PUBACK.
+    std::string first_error{};          ///< The first error that the library has logged while connecting.
   };
 
   MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);

@@ -1,7 +1,5 @@
 // The NATS producer, and the description of that broker. It publishes to JetStream, whose replies are the receipts.
 
-#include <strings.h>
-
 #include <algorithm>
 #include <array>
 #include <unordered_map>
@@ -12,6 +10,7 @@
 #include "components.hpp"
 #include "nats/nats_connection.hpp"
 #include "nats/nats_inbox.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/text_file.hpp"
 
@@ -28,7 +27,8 @@ constexpr std::array<OptionSpec, 2> kNatsProducerOptions{{
     kNatsCredentialsOption,
 }};
 constexpr std::array<OptionSpec, 2> kNatsConsumerOptions{{
-    {"group", OptionType::text, "waybill", "the durable consumer; it is created if it is missing"},
+    {"group", OptionType::text, "",
+     "the durable consumer, which is created if it is missing; by default it is named after the store and the subject"},
     kNatsCredentialsOption,
 }};
 
@@ -41,8 +41,9 @@ bool is_nats_subject(const std::string& subject, bool with_wildcards) {
 }
 
 /// Clients keep the server's status line under these names, and take a message that has them for a status.
-bool is_nats_status_header(const std::string& name) {
-  return ::strcasecmp(name.c_str(), "Status") == 0 || ::strcasecmp(name.c_str(), "Description") == 0;
+bool is_nats_status_header(std::string_view name, std::string_view /*value*/) {
+  const std::string lower = detail::folded(name);
+  return lower == "status" || lower == "description";
 }
 
 /// Turns a reply into a receipt, whose tag is for now the request's number. A refusal counts as `no_topic`, which does
@@ -82,12 +83,16 @@ class NatsProducer final : public IProducer {
     if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !allows_system_subjects_))
       return replies_.add(
           {number, Receipt::Kind::rejected, "it has a blank, a wildcard, an empty token or a leading $"});
+    const auto has_line_break = [](const auto& header) {
+      return header.second.find_first_of("\r\n") != std::string::npos;
+    };
+    if (std::ranges::any_of(message.headers, has_line_break))  // It would arrive changed.
+      return replies_.add({number, Receipt::Kind::rejected, "a header has a line break; mode=binary can carry it"});
     const auto request = create_nats_object("can't send", api_.natsMsg_Destroy, api_.natsMsg_Create,
                                             message.topic.c_str(), replies_.subject(number).c_str(),
                                             message.body.data(), static_cast<int>(message.body.size()));
     for (const auto& [name, value] : message.headers)
-      if (!is_nats_status_header(name))
-        require_nats_ok(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
+      require_nats_ok(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
     std::string id;
     // A stream drops duplicate ids across all its subjects, so the default id includes the subject. `message.key` holds
     // the value of the option `message_id`.
@@ -151,7 +156,7 @@ void check_nats(const Settings& settings) {
                       (Consumes ? "orders.>" : "{topic}"));
   if (const std::string& file = settings.options.text("creds_file"); !file.empty())
     static_cast<void>(read_text_file(file, "creds_file"));
-  if (!Consumes) return;
+  if (!Consumes || !settings.options.given("group")) return;
   const std::string& group = settings.options.text("group");
   if (!is_nats_subject(group, false) || group.find_first_of(".*>/\\\"") != std::string::npos)
     throw ConfigError("nats: group takes a name without blanks, dots, slashes and wildcards");
@@ -171,6 +176,9 @@ const Broker& nats_broker() {
                    check_nats<false>},
       .consumer = {"[USER@]HOST:PORT/SUBJECT", kNatsConsumerOptions, connect_nats_consumer, check_nats<true>},
       .default_key_suffix = "~{delivery}",
+      .excludes_header = is_nats_status_header,
+      .reader_option = kGroupOption,
+      .group_reads_one_path = true,
   };
   return broker;
 }

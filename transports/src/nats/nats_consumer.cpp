@@ -38,7 +38,7 @@ std::string_view nats_header_text(natsMsg* received, std::string_view reply) {
   return body > begin ? std::string_view{begin, body - 1} : std::string_view{};
 }
 
-/// Returns the headers sorted by name, with the first value of each.
+/// Returns the headers sorted by name. The values of a repeated name keep their order.
 std::vector<std::pair<std::string, std::string>> nats_headers(std::string_view text) {
   std::vector<std::pair<std::string, std::string>> headers;
   const auto trimmed = [](std::string_view part) { return std::string{detail::trim(part, " \t\r")}; };
@@ -52,8 +52,6 @@ std::vector<std::pair<std::string, std::string>> nats_headers(std::string_view t
     }
   }
   std::stable_sort(headers.begin(), headers.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
-  const auto same_name = [](const auto& a, const auto& b) { return a.first == b.first; };
-  headers.erase(std::unique(headers.begin(), headers.end(), same_name), headers.end());
   return headers;
 }
 
@@ -79,7 +77,8 @@ NatsMessageOrStatus parse_message_or_status(natsMsg* received) {
                       .body = std::string{nats_body(received)},
                       .position = sequence + '-' + std::to_string(meta->Timestamp)},
           .ack_subject = reply,
-          .metadata = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending}};
+          .metadata = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending,
+                       api.natsMsg_GetSubject(received)}};
 }
 
 class NatsConsumer final : public IConsumer {

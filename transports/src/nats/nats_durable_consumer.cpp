@@ -95,10 +95,35 @@ std::optional<NatsStreamInfo> NatsDurableConsumer::fetch_stream_info() {
   const bool has_only_those = !subjects.empty() && nats_json_member(config, "sources").empty() &&
                               nats_json_member(config, "subject_transform").empty();
   const auto is_wanted = [&](const std::string& subject) { return nats_filter_covers(settings_.path, subject); };
-  return NatsStreamInfo{json_unquote(created), leading_number_or_zero(nats_json_member(state, "first_seq")),
-                        leading_number_or_zero(nats_json_member(state, "num_deleted")),
-                        nats_json_member(config, "retention") == R"("limits")",
-                        has_only_those && std::all_of(subjects.begin(), subjects.end(), is_wanted)};
+  const bool refuses_at_limit = nats_json_member(config, "discard_new_per_subject") == "true";
+  return NatsStreamInfo{
+      json_unquote(created),
+      leading_number_or_zero(nats_json_member(state, "first_seq")),
+      leading_number_or_zero(nats_json_member(state, "num_deleted")),
+      nats_json_member(config, "retention") == R"("limits")",
+      has_only_those && std::all_of(subjects.begin(), subjects.end(), is_wanted),
+      leading_number_or_zero(nats_json_member(state, "last_seq")),
+      leading_number_or_zero(nats_json_member(state, "num_subjects")),
+      refuses_at_limit ? 0 : leading_number_or_zero(nats_json_member(config, "max_msgs_per_subject"))};
+}
+
+NatsStreamDetails NatsDurableConsumer::fetch_stream_details(std::uint64_t limit) {
+  const std::string answer =
+      request(std::string{kStreamInfoSubjectPrefix} + stream_, R"({"deleted_details":true,"subjects_filter":">"})")
+          .value_or("");
+  const std::string_view state = nats_json_member(answer, "state");
+  NatsStreamDetails details{.first_sequence = leading_number_or_zero(nats_json_member(state, "first_seq"))};
+  if (const std::string_view deleted = nats_json_member(state, "deleted"); deleted.starts_with('['))
+    for (const std::string_view one : split_array(deleted, SIZE_MAX))
+      details.deleted_sequences.push_back(leading_number_or_zero(detail::trim(one)));
+  for (auto& [subject, count] : json_fields(nats_json_member(state, "subjects"), SIZE_MAX)) {
+    if (leading_number_or_zero(detail::trim(count)) < limit) continue;
+    if (nats_filter_covers(settings_.path, subject))
+      details.own_full_subjects.insert(std::move(subject));
+    else
+      details.has_other_full_subject = true;
+  }
+  return details;
 }
 
 NatsDurableConsumer::Info NatsDurableConsumer::validated_consumer_info(natsStatus status, jsConsumerInfo* info) const {

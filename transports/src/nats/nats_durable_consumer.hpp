@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "nats/nats_inbox.hpp"
 
@@ -16,6 +18,18 @@ struct NatsStreamInfo {
   std::uint64_t deleted_message_count{0};  ///< The number of messages after that one that are deleted.
   bool has_limits_retention{false};        ///< Only its limits remove messages; acknowledgements don't.
   bool filter_covers_all_subjects{false};  ///< The URL's subject covers all of its subjects.
+  std::uint64_t last_sequence{0};
+  std::uint64_t subject_count{0};
+  /// A subject with so many messages loses its oldest for each new one. It is 0 if the stream has no such limit.
+  std::uint64_t subject_limit{0};
+};
+
+/// What a stream with a limit for each subject has removed, and which subjects may have caused that.
+struct NatsStreamDetails {
+  std::vector<std::uint64_t> deleted_sequences{};  ///< They all lie after `first_sequence`.
+  std::uint64_t first_sequence{0};
+  std::set<std::string> own_full_subjects{};  ///< The subjects at the limit that the URL's subject covers.
+  bool has_other_full_subject{false};
 };
 
 /// Stands for the durable consumer that a URL names, and owns its connection. Thread-compatible; throws TransportError.
@@ -41,6 +55,8 @@ class NatsDurableConsumer {
   [[nodiscard]] Info create(std::uint64_t start) const;
   /// Returns nullopt if the user may not ask about the stream, a right that consuming does not need.
   [[nodiscard]] std::optional<NatsStreamInfo> fetch_stream_info();
+  /// The answer grows with the stream's subjects and deleted messages. `limit` is NatsStreamInfo::subject_limit.
+  [[nodiscard]] NatsStreamDetails fetch_stream_details(std::uint64_t limit);
   /// Throws if the consumer has a list of subjects with another one than the URL's.
   void require_matching_filter();
   /// Throws when the connection is lost or the server has complained.

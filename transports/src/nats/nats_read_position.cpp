@@ -7,10 +7,13 @@
 //
 // The checkpoint is the text `DELIVERIES HIGHEST ACKNOWLEDGED CREATED`: the group's count of deliveries, the highest
 // sequence number that it has reached, the one up to which all is acknowledged, and the stream's time of creation.
+// While the messages that were there at the first start are being read, the sequence number of their last one follows.
 
 #include "nats/nats_read_position.hpp"
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "broker/checkpoint_text.hpp"
 
@@ -21,7 +24,8 @@ NatsReadPosition::NatsReadPosition(const Settings& settings, NatsDurableConsumer
   std::string_view text = settings.checkpoint;
   for (std::uint64_t* number : {&consumer_delivery_count_, &highest_seen_sequence_, &acknowledged_sequence_})
     *number = leading_number_or_zero(cut_word(text));
-  stream_creation_time_ = text;
+  stream_creation_time_ = cut_word(text);
+  last_sequence_at_start_ = leading_number_or_zero(text);
 }
 
 /// Finds the group, or creates it. It compares group and stream with the checkpoint, reports what was lost while no
@@ -61,6 +65,7 @@ NatsDurableConsumer::Info NatsReadPosition::open() {
   // The checkpoint's highest sequence number stays only if the group has delivered nothing since. A group that has
   // never delivered starts after the acknowledged messages, and any other counts from its own position.
   if (!same_stream) acknowledged_sequence_ = 0;
+  if (!same_stream) last_sequence_at_start_ = stream_info_ ? stream_info_->last_sequence : 0;
   if (!same_stream || (delivered != 0 && delivered != consumer_delivery_count_))
     highest_seen_sequence_ = info->Delivered.Stream;
   else if (delivered == 0)
@@ -93,7 +98,12 @@ void NatsReadPosition::note_received(std::span<const NatsDeliveryMetadata> batch
   consumer_delivery_count_ = last.consumer_sequence;
   if (expected_redeliveries_ > 0 && !last.is_redelivery)
     stop_expecting_redeliveries(*durable_consumer_.fetch_info(), batch.size());
-  advance_and_detect_gap(last.stream_sequence, fresh, alone);
+  const bool has_overflowed =
+      alone && last.stream_sequence > highest_seen_sequence_ + fresh && has_overflowed_subject(batch, last);
+  if (has_overflowed)
+    add_loss({}, "stream '" + durable_consumer_.stream_name() +
+                     "' removed messages by its max_msgs_per_subject before they were read");
+  advance_and_detect_gap(last.stream_sequence, fresh, alone && !has_overflowed);
   has_fallen_behind_ = last.pending_message_count > 0;
   if (losses_.empty()) return;
   // The checkpoint moves now, so that the loss is reported once even if these messages can't be stored.
@@ -154,6 +164,42 @@ void NatsReadPosition::advance_and_detect_gap(std::uint64_t to, std::uint64_t fr
   highest_seen_sequence_ = std::max(highest_seen_sequence_, to);
 }
 
+/// Returns whether a gap before `last` looks like the work of the stream's limit for a subject. It is for streams that
+/// also have other subjects, whose messages leave gaps too. The server does not say which subject a removed message
+/// had. But a subject that has lost an unread message is full, and all that it still holds is unread.
+bool NatsReadPosition::has_overflowed_subject(std::span<const NatsDeliveryMetadata> batch,
+                                              const NatsDeliveryMetadata& last) {
+  constexpr std::uint64_t kMaxListedByServer = 100'000;  // Longer lists would burden it.
+  const std::uint64_t limit = stream_info_ ? stream_info_->subject_limit : 0;
+  const std::uint64_t after = std::max(highest_seen_sequence_, last_sequence_at_start_);
+  if (limit == 0 || stream_info_->filter_covers_all_subjects || group_skips_messages_ || last.stream_sequence <= after)
+    return false;
+  std::map<std::string_view, std::uint64_t> received_by_subject;
+  std::set<std::uint64_t> received;
+  std::uint64_t most = 0;
+  for (const NatsDeliveryMetadata& one : batch) {
+    received.insert(one.stream_sequence);
+    if (one.stream_sequence > highest_seen_sequence_) most = std::max(most, ++received_by_subject[one.subject]);
+  }
+  if (most + last.pending_message_count < limit) return false;
+  stream_info_ = durable_consumer_.fetch_stream_info();
+  if (!stream_info_ || std::max(stream_info_->deleted_message_count, stream_info_->subject_count) > kMaxListedByServer)
+    return false;
+  const NatsStreamDetails details = durable_consumer_.fetch_stream_details(limit);
+  // For a consumer that keeps up, any other cause of a removal is the likelier one.
+  if (!has_fallen_behind_ && (details.has_other_full_subject || !stream_info_->has_limits_retention)) return false;
+  const auto is_missed = [&](std::uint64_t sequence) {
+    return sequence > after && sequence < last.stream_sequence && !received.contains(sequence);
+  };
+  std::uint64_t first_missed = after + 1;
+  while (received.contains(first_missed)) ++first_missed;
+  const bool has_removed = (is_missed(first_missed) && first_missed < details.first_sequence) ||
+                           std::ranges::any_of(details.deleted_sequences, is_missed);
+  return has_removed && std::ranges::any_of(details.own_full_subjects, [&](const std::string& subject) {
+           return received_by_subject[subject] + last.pending_message_count >= limit;
+         });
+}
+
 std::uint64_t NatsReadPosition::last_removed_sequence() const {
   return stream_info_ && stream_info_->first_sequence > 0 ? stream_info_->first_sequence - 1 : 0;
 }
@@ -173,6 +219,7 @@ void NatsReadPosition::update_checkpoint_text() {
   for (const std::uint64_t number : {consumer_delivery_count_, highest_seen_sequence_, acknowledged_sequence_})
     checkpoint_ += std::to_string(number) + ' ';
   checkpoint_ += stream_creation_time_;
+  if (last_sequence_at_start_ > highest_seen_sequence_) checkpoint_ += ' ' + std::to_string(last_sequence_at_start_);
 }
 
 }  // namespace waybill::brokers

@@ -18,6 +18,7 @@ struct NatsDeliveryMetadata {
   std::uint64_t consumer_sequence{0};  ///< Counts redeliveries, too.
   bool is_redelivery{false};
   std::uint64_t pending_message_count{0};  ///< The number of further messages that were waiting for the group.
+  std::string subject{};
 };
 
 /// Thread-compatible. Its methods throw TransportError.
@@ -48,6 +49,8 @@ class NatsReadPosition {
   /// Returns the sequence number up to which the stream has nothing left, as far as that is known.
   [[nodiscard]] std::uint64_t last_removed_sequence() const;
   void advance_and_detect_gap(std::uint64_t to, std::uint64_t fresh, bool alone);
+  [[nodiscard]] bool has_overflowed_subject(std::span<const NatsDeliveryMetadata> batch,
+                                            const NatsDeliveryMetadata& last);
   void stop_expecting_redeliveries(const jsConsumerInfo& info, std::uint64_t held);
   void add_loss(std::optional<std::uint64_t> count, const std::string& why);
   void record_retention_loss(std::optional<std::uint64_t> count);
@@ -55,11 +58,12 @@ class NatsReadPosition {
 
   const Settings& settings_;
   NatsDurableConsumer& durable_consumer_;
-  // These four are the checkpoint.
+  // These five are the checkpoint.
   std::uint64_t consumer_delivery_count_{0};  ///< The group's count of deliveries.
   std::uint64_t highest_seen_sequence_{0};    ///< The highest sequence number that the group has come to.
   std::uint64_t acknowledged_sequence_{0};    ///< Nothing up to this sequence number is needed any more.
   std::string stream_creation_time_;          ///< The stream's time of creation, or empty if that is unknown.
+  std::uint64_t last_sequence_at_start_{0};   ///< The stream ended here when this store began to read it.
   std::optional<NatsStreamInfo> stream_info_;
   /// The messages that were deleted before the group existed, and are no loss.
   std::uint64_t preexisting_deletions_{0};

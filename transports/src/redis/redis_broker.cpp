@@ -70,8 +70,7 @@ class StreamProducer final : public IProducer {
     command_ = {"XADD", message.topic};
     if (maxlen_ != "0") command_.insert(command_.end(), {"MAXLEN", "~", maxlen_});
     command_.emplace_back("*");
-    for (const auto& [name, value] : message.headers)
-      if (name != kBodyField) command_.insert(command_.end(), {name, value});
+    for (const auto& [name, value] : message.headers) command_.insert(command_.end(), {name, value});
     command_.insert(command_.end(), {kBodyField, message.body});
     connection_.queue_command(command_);
     commands_awaiting_reply_.push_back({CommandKind::xadd, {tag, &message}});
@@ -281,7 +280,8 @@ const Broker& redis_broker() {
       .tls_port = 6379,
       .binding = {"ce_", "content-type"},  // CloudEvents has none for Redis. This is Kafka's.
       .producer = {"[USER@]HOST[:PORT][,HOST...]/STREAM", redis::kStreamOptions,
-                   connect_to_any_host<IProducer, redis::StreamProducer>, redis::check_stream_url}};
+                   connect_to_any_host<IProducer, redis::StreamProducer>, redis::check_stream_url},
+      .excludes_header = [](std::string_view name, std::string_view) { return name == redis::kBodyField; }};
   return broker;
 }
 

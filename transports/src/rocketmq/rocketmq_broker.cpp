@@ -15,12 +15,13 @@ constexpr std::array<OptionSpec, 3> kRocketmqProducerOptions{{
 }};
 
 constexpr std::array<OptionSpec, 1> kRocketmqConsumerOptions{{
-    {"group", OptionType::text, "waybill", "the consumer group, whose offsets the brokers keep"},
+    {"group", OptionType::text, "",
+     "the consumer group, whose offsets the brokers keep; by default it is named after the store and the topic"},
 }};
 
 void check_rocketmq(const Settings& settings) {
-  if (settings.path.empty() || settings.options.text("group").empty())
-    throw ConfigError("name a topic and a group: rocketmq://NAMESRV/TOPIC?group=waybill");
+  if (settings.options.given("group") && settings.options.text("group").empty())
+    throw ConfigError("rocketmq: group can't be empty; name one, or leave the option out");
   if (settings.options.given("password_command"))
     throw ConfigError("RocketMQ has no login at which a password_command could run again; use password_file");
   if (settings.user.empty() != settings.password.empty())
@@ -39,7 +40,10 @@ const Broker& rocketmq_broker() {
                              .routing_key_option = "tag",
                              .key_option = "key",
                              .producer = {kForm, kRocketmqProducerOptions, rocketmq::connect_producer, check_rocketmq},
-                             .consumer = {kForm, kRocketmqConsumerOptions, rocketmq::connect_consumer, check_rocketmq}};
+                             .consumer = {kForm, kRocketmqConsumerOptions, rocketmq::connect_consumer, check_rocketmq},
+                             .excludes_header = rocketmq::cannot_be_property,
+                             .reader_option = kGroupOption,
+                             .group_reads_one_path = true};
   return broker;
 }
 

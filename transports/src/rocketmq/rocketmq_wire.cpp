@@ -111,11 +111,13 @@ std::string with_quoted_keys(std::string_view text) {
   return json;
 }
 
-/// Returns whether the name is all capitals, digits and `_`, or begins with `__`. Such properties (DELAY, TRAN_MSG,
-/// __SHARDINGKEY) steer the broker, and each version adds some, so none is passed on as a header in either direction.
-bool is_system_property(std::string_view name) {
-  return name.starts_with("__") ||
-         name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
+/// Recognizes the properties that RocketMQ's clients and brokers add to the messages that a consumer gets. One that is
+/// missing here only becomes a needless header, whereas a broader rule would drop a sender's own.
+bool is_added_by_rocketmq(std::string_view name) {
+  constexpr std::array<std::string_view, 15> kNames{
+      "KEYS",       "TAGS",     "WAIT",     "UNIQ_KEY", "CLUSTER",     "MSG_REGION", "TRACE_ON",  "DELAY",
+      "REAL_TOPIC", "REAL_QID", "TRAN_MSG", "PGROUP",   "RETRY_TOPIC", "MIN_OFFSET", "MAX_OFFSET"};
+  return name.starts_with("__") || name.starts_with("TIMER_") || std::ranges::find(kNames, name) != kNames.end();
 }
 
 std::string inflated_or_unchanged(std::string_view packed) {
@@ -252,6 +254,13 @@ std::size_t queue_of_key(std::string_view key, std::size_t count) {
   return static_cast<std::size_t>(std::abs(static_cast<std::int32_t>(hash) % static_cast<std::int32_t>(count)));
 }
 
+// The properties that steer the broker (DELAY, TRAN_MSG, __SHARDINGKEY) begin with `__`, or have only capitals, digits
+// and `_`. Each version adds some, so no such name is sent.
+bool cannot_be_property(std::string_view name, std::string_view value) {
+  return value.empty() || name.starts_with("__") ||
+         name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
+}
+
 std::optional<std::string> properties_of(const Message& message) {
   std::string text;
   bool plain = true;
@@ -264,8 +273,7 @@ std::optional<std::string> properties_of(const Message& message) {
   put("KEYS", message.id);
   put("TAGS", message.routing_key);
   put("WAIT", "true");  // for the disk and the replicas, where the broker is set up so
-  for (const auto& [name, value] : message.headers)
-    if (!is_system_property(name)) put(name, value);
+  for (const auto& [name, value] : message.headers) put(name, value);
   if (!plain || text.size() > kMaxPropertiesBytes) return std::nullopt;
   return text;
 }
@@ -295,7 +303,7 @@ PulledMessage consume_pulled_message(std::string_view& bytes) {
     if (name == "TAGS") message.routing_key = value;
     // The key is the one that chose the queue if the producer tells it, and otherwise the message's look-up key.
     if (name == "__SHARDINGKEY" || (name == "KEYS" && message.key.empty())) message.key = value;
-    if (!is_system_property(name)) message.headers.emplace_back(name, value);
+    if (!is_added_by_rocketmq(name)) message.headers.emplace_back(name, value);
   }
   return pulled;
 }

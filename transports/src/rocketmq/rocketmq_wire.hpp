@@ -85,6 +85,8 @@ enum class Access : unsigned { write = 2, read = 4 };
 /// Returns which of `count` queues Java's SelectMessageQueueByHash chooses for a string.
 [[nodiscard]] std::size_t queue_of_key(std::string_view key, std::size_t count);
 
+/// Returns whether a header could steer the broker, or is empty, so that the broker would drop it.
+[[nodiscard]] bool cannot_be_property(std::string_view name, std::string_view value);
 /// Encodes headers, tag and id as a message's properties. Returns nullopt if the format can't hold them.
 [[nodiscard]] std::optional<std::string> properties_of(const Message& message);
 

@@ -30,6 +30,7 @@ waybill_library(sources SOURCES
   row_event_number_assigner.cpp
   row_sink.cpp
   source_health.cpp
+  store_group.cpp
   straight_log_consumer.cpp
   undelivered_batches.cpp
   unreadable.cpp)

@@ -8,8 +8,10 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <utility>
 
+#include "broker/default_group.hpp"
 #include "source/message_sink.hpp"
 #include "source/source_health.hpp"
 #include "waybill/detail/periodic_task.hpp"
@@ -95,11 +97,31 @@ class BrokerSource final : public IEventSource {
   void open_consumer() {
     std::string reader;
     access_metadata([&] { reader = store_origin(sink_.undecorated_store()); });
-    access_metadata([&] { stored_position_ = read_source_place(sink_.undecorated_store(), sink_.source()); });
+    if (descriptor_.choose_group && !reader.empty()) reader = join_own_group(reader);
+    if (const std::string& option = descriptor_.omitted_reader_option; reader.empty() && !option.empty())
+      throw ConfigError("the store can't record a " + option + " of its own; add " + option +
+                        "=NAME to the source's URL, or " + option + "=waybill if it has read this source without one");
+    access_metadata([&] { stored_position_ = read_source_place(sink_.undecorated_store(), place_name_); });
     last_refused_bytes_ = stored_position_.wanted_bytes;
     consumer_ = descriptor_.open_consumer(sink_, context_, std::move(reader), stored_position_.checkpoint);
     is_open_ = true;
     update_store_capacity();
+  }
+
+  /// Returns the group's name, or "" if the store may not record it.
+  std::string join_own_group(const std::string& origin) {
+    StoreGroup group;
+    access_metadata([&] { group = descriptor_.choose_group(sink_.undecorated_store(), origin, options_.inbox); });
+    if (group.name.empty()) return {};
+    place_name_ = group.place_name;
+    if (group.name == brokers::kSharedGroup)
+      log_(LogLevel::warning,
+           "this store goes on in the group 'waybill', which all stores without a group once shared; write "
+           "group=waybill here, and give each other store that has read " +
+               descriptor_.name + " a group of its own");
+    else
+      log_(LogLevel::info, "this store's group is " + group.name);
+    return group.name;
   }
 
   /// Returns false when the source is done.
@@ -191,7 +213,7 @@ class BrokerSource final : public IEventSource {
     }
     const SourcePlace place{consumer_->checkpoint(), last_refused_bytes_};
     if (place != std::exchange(stored_position_, place))
-      access_metadata([&] { write_source_place(sink_.undecorated_store(), sink_.source(), place); });
+      access_metadata([&] { write_source_place(sink_.undecorated_store(), place_name_, place); });
   }
 
   /// Reads or writes the source's metadata entries. If that is denied, the source continues without them, so that an
@@ -250,7 +272,8 @@ class BrokerSource final : public IEventSource {
   const LogSink& log_{context_.log};
   MessageSink sink_;
   std::unique_ptr<brokers::IConsumer> consumer_;
-  std::atomic<bool> is_open_{false};   ///< Other threads may now read `consumer_`.
+  std::atomic<bool> is_open_{false};  ///< Other threads may now read `consumer_`.
+  std::string place_name_{descriptor_.name};
   SourcePlace stored_position_;        ///< The place as it is stored.
   std::size_t last_refused_bytes_{0};  // The size of the last event that found no room in the store, or 0.
   std::size_t store_capacity_left_{SIZE_MAX};
@@ -262,6 +285,14 @@ class BrokerSource final : public IEventSource {
   SourceHealth health_;
 };
 
+/// Implements brokers::Settings::read_stored_checkpoint. It does not wait for a store that fails, because that wait
+/// would call the consumer, which is the caller.
+std::string checkpoint_now(const MessageSink& sink) try {
+  return read_source_place(sink.undecorated_store(), sink.source()).checkpoint;
+} catch (const StorageError&) {
+  return {};
+}
+
 }  // namespace
 
 SourceDescriptor describe_broker_source(const Url& url) {
@@ -271,8 +302,12 @@ SourceDescriptor describe_broker_source(const Url& url) {
   if (!reader->accepts_any_message())
     kind.unreadable_message_hint = "; accept=any in the URL makes an event of any message";
   kind.read_message = std::bind_front(&MessageReader::read, reader);
-  kind.open_consumer = [&broker, url](MessageSink&, const SourceContext&, std::string name, std::string checkpoint) {
-    return brokers::make_consumer(broker, url, std::move(name), std::move(checkpoint));
+  if (url.option(std::string{broker.reader_option}) == nullptr) kind.omitted_reader_option = broker.reader_option;
+  if (brokers::lacks_group(broker, url)) kind.choose_group = std::bind_front(store_group, std::cref(broker), url);
+  kind.open_consumer = [&broker, url](MessageSink& sink, const SourceContext&, const std::string& name,
+                                      std::string checkpoint) {
+    const Url named = brokers::with_default_group(broker, url, name);
+    return brokers::make_consumer(broker, named, name, std::move(checkpoint), [&sink] { return checkpoint_now(sink); });
   };
   return kind;
 }

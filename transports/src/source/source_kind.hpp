@@ -8,6 +8,7 @@
 #include <string>
 
 #include "source/message_reader.hpp"
+#include "source/store_group.hpp"
 #include "waybill/transports/sources.hpp"
 
 namespace waybill::input {
@@ -27,6 +28,10 @@ struct SourceDescriptor {
   std::string unreadable_message_hint{};  ///< The text follows the warning of a message that gives no event.
   /// Turns a message into its events or a refusal. MessageReader::read() explains the arguments.
   std::function<MessageContent(const brokers::Message&, std::string_view spare_number, const Limits&)> read_message{};
+  /// The option that would name this reader at its broker, if the URL leaves it out. The store must then give a name.
+  std::string omitted_reader_option{};
+  /// It is set if that option is the group. The group's name is then passed to open_consumer() as `reader`.
+  std::function<StoreGroup(IEventRepository&, const std::string& origin, const std::string& inbox)> choose_group{};
   /// Makes the consumer, which outlives its connections. brokers::Settings explains `reader` and `checkpoint`.
   std::function<std::unique_ptr<brokers::IConsumer>(MessageSink&, const SourceContext&, std::string reader,
                                                     std::string checkpoint)>

@@ -130,8 +130,9 @@ void measure_http_wire(Context& context, const WireCase& one, const std::string&
 }
 #endif
 
-void measure_broker_wire(Context& context, const Url& url) {
+void measure_broker_wire(Context& context, Url url) {
   const brokers::Broker& broker = brokers::broker_of(url);
+  if (broker.scheme == "mqtt") url = with_option(url, "no_subscriber", "deliver");  // Nobody needs these readings.
   const Url plain = with_option(url, "mode", "structured");
   const bool has_headers = broker.lacks_headers == nullptr ||
                            !broker.lacks_headers(brokers::settings_of(broker, brokers::Role::producer, plain));

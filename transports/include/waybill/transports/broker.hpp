@@ -2,6 +2,7 @@
 // This header is for programs that consume from a message broker (docs/reference/brokers.md) or bring their own client.
 // A relay needs only register_builtin_transports().
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -31,11 +32,13 @@ enum class Role { producer, consumer };
 /// Sets the password if the URL has a `password_command`. Call it just before connecting. Throws TransportError.
 void run_password_command(Settings& settings);
 
-/// Makes a consumer that connects at its first receive(), and at the next after a TransportError. Throws ConfigError.
+/// Makes a consumer that connects at its first receive(), and at the next after a TransportError. If the broker has
+/// groups and the URL names none, it joins kSharedGroup. Throws ConfigError.
 [[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url);
-/// Does the same, and sets Settings::reader and Settings::checkpoint.
+/// Does the same, and sets the members of Settings that have these names.
 [[nodiscard]] std::unique_ptr<IConsumer> make_consumer(const Broker& broker, const Url& url, std::string reader,
-                                                       std::string checkpoint);
+                                                       std::string checkpoint,
+                                                       std::function<std::string()> read_stored_checkpoint = {});
 
 /// Returns the messages that a relay would send for these events. Throws ConfigError and InvalidEvent.
 [[nodiscard]] std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span<const Event> events);

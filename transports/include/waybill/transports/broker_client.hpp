@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -88,6 +89,8 @@ class IProducer {
   /// During a hold the connection stays, nothing more is sent, and what is in flight is not sent again. So a hold must
   /// end by itself if the broker dies.
   [[nodiscard]] virtual Hold hold() const { return Hold::none; }
+  /// Returns one line that the next producer finds in Settings::checkpoint. See Broker::producer_has_checkpoint.
+  [[nodiscard]] virtual std::string checkpoint() const { return {}; }
 };
 
 /// One connection that receives. Thread-compatible. The caller destroys it after a TransportError, and the messages
@@ -162,8 +165,11 @@ struct Settings {
   std::size_t in_flight{1};
   /// For consumers: a name of the store that takes the messages, which stays the same across restarts. It may be empty.
   std::string reader{};
-  /// For consumers: the last IConsumer::checkpoint() of this source and reader. It may be empty.
+  /// The last checkpoint() of this source and reader, or of an earlier producer. It may be empty.
   std::string checkpoint{};
+  /// For consumers: returns the checkpoint that is stored now, which another process may have written, or "" if it
+  /// can't be read. Only receive() may call it. It may be null.
+  std::function<std::string()> read_stored_checkpoint{};
 };
 
 /// How a protocol carries CloudEvents in binary mode.
@@ -172,6 +178,10 @@ struct Binding {
   std::string_view content_type{};  ///< The header for the content type. If empty, Message::content_type is used.
   bool percent_encoded{false};      ///< Values are percent-encoded as in HTTP.
 };
+
+inline constexpr std::string_view kGroupOption = "group";
+/// The group of a consumer that has no store, and of a store that began to read before groups were named after it.
+inline constexpr std::string_view kSharedGroup = "waybill";
 
 /// Describes one kind of broker: its URL scheme, its options, and the functions that connect to it.
 struct Broker {
@@ -207,6 +217,15 @@ struct Broker {
   /// The option, with placeholders, from which Message::id is made. Empty: it is the event number.
   std::string_view id_option{};
   bool tls_by_default{false};  ///< TLS is used unless the URL says `tls=no`.
+  /// Whether the broker would act on this header, drop it or refuse it. An event's own header then travels in
+  /// `waybillheaders` instead. May be null.
+  bool (*excludes_header)(std::string_view name, std::string_view value){nullptr};
+  /// Whether the store keeps IProducer::checkpoint() from a relay's stop to its next start. May be null.
+  bool (*producer_has_checkpoint)(const Settings&){nullptr};
+  /// The consumer's option with the name by which the broker tells its readers apart. If it is kGroupOption and the URL
+  /// leaves it out, the caller fills it in.
+  std::string_view reader_option{};
+  bool group_reads_one_path{false};  ///< A group is tied to the URL's path, so each path needs its own.
 };
 
 /// Each of these functions is defined only if the build includes that broker.
