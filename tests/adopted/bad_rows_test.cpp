@@ -235,19 +235,19 @@ TEST_CASE_METHOD(LaxTable, "adopted: init, relay, doctor, list and show report m
   ShopCommand command(*shop);
   command.configure(model);
   const auto reason = Catch::Contains("column event_type is NULL");
-  const auto drain = [&] {
+  const auto drain = [&](int status) {
     const ProcessResult result = command.run({"relay", "--to", "stdout:", "--drain"});
-    CHECK(result.exit_code == 3);
+    CHECK(result.exit_code == status);
     return Json::parse(result.out);
   };
   CHECK_THAT(command.run({"init"}).err, reason);
-  CHECK(drain().at("id") == "good");
+  CHECK(drain(3).at("id") == "good");
   CHECK_THAT(command.run({"doctor"}).out, reason);
   CHECK_THAT(command.ok({"list", "--json"}), reason && Catch::Contains("is empty"));
   CHECK_THAT(command.ok({"show", "bytes"}), Catch::Contains("not UTF-8"));
   shop->run("UPDATE lax SET event_type = 'MENDED' WHERE id = 2");
   command.ok({"retry", "--status", "dead"});
-  CHECK(drain().at("type") == "MENDED");
+  CHECK(drain(0).at("type") == "MENDED");
   CHECK(Json::parse(command.ok({"stats", "--json"})).at("dead") == 2);
 }
 

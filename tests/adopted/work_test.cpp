@@ -24,12 +24,12 @@ class Working : public InAllShops {
     return "./handler";
   }
   /// Handles what is due now.
-  ProcessResult work(const std::string& script, Words more = {}) {
+  ProcessResult work(const std::string& script, Words more = {}, int status = 0) {
     Words words{"work", "--drain", "--exec", handler(script), "--retry", "1h"};
     words.insert(words.end(), more.begin(), more.end());
     ProcessResult result = command.run(std::move(words));
     INFO(result.err);
-    CHECK(result.exit_code == 0);
+    CHECK(result.exit_code == status);
     return result;
   }
   std::string message(const std::string& columns) {
@@ -69,7 +69,7 @@ TEST_CASE_METHOD(Working, "work: any other status is as --other says, tried agai
     CHECK(message("event_status, retry_count, next_retry_time IS NULL") == "3|1|0");
   }
   SECTION("reject") {
-    (void)work("echo no such order; exit 3\n", {"--other", "reject"});
+    (void)work("echo no such order; exit 3\n", {"--other", "reject"}, 3);
     CHECK(message("event_status, retry_count, next_retry_time IS NULL") == "3|3|1");
   }
   CHECK_THAT(message("fail_reason"), Contains("no such order"));
@@ -85,7 +85,7 @@ TEST_CASE_METHOD(Working, "work: a program that takes too long is killed and tri
 
 TEST_CASE_METHOD(Working, "work: the last failure leaves a dead message, which retry hands out again") {
   add_message("1", 1);
-  (void)work("exit 1\n");
+  (void)work("exit 1\n", {}, 3);
   CHECK(message("event_status, retry_count") == "3|1");
   CHECK(Json::parse(command.ok({"stats", "--json"}, "table=biz_message_event")).at("dead") == 1);
   (void)work("exit 0\n");
