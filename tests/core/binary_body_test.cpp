@@ -69,12 +69,32 @@ TEST_CASE("a malformed binary payload fails both validation and conversion to a 
 }
 
 TEST_CASE("the data of a CloudEvent is JSON or bytes, as its content type says") {
-  CHECK(payload_of_cloudevent(R"("data_base64":"e30=")") == "{}");
+  CHECK(payload_of_cloudevent(R"("datacontenttype":"application/json","data_base64":"e30=")") == "{}");
+  CHECK(payload_of_cloudevent(R"("data_base64":"e30=")") == binary_payload("application/octet-stream", "{}"));
   CHECK(payload_of_cloudevent(R"("data_base64":"/w==")") == binary_payload("application/octet-stream", "\xFF"));
   CHECK(payload_of_cloudevent(R"("datacontenttype":"a/b","data_base64":"e30=")") == binary_payload("a/b", "{}"));
   CHECK(payload_of_cloudevent(R"("datacontenttype":"text/xml","data":"<a/>")") == binary_payload("text/xml", "<a/>"));
   CHECK(payload_of_cloudevent(R"("datacontenttype":"a/b")") == binary_payload("a/b", ""));
   CHECK_THROWS_AS(payload_of_cloudevent(R"("datacontenttype":"text/xml","data":{})"), InvalidEvent);
+}
+
+TEST_CASE("a body without a content type is JSON if it parses, and else bytes") {
+  const std::vector<Attribute> untyped{{"specversion", "1.0"}, {"id", "1"}, {"source", "s"}, {"type", "t"}};
+  CHECK(parse_cloudevent(untyped, "[1]").event_payload == "[1]");
+  for (const char* bytes : {"hello", "\x08\x96\x01", ""})
+    CHECK(parse_cloudevent(untyped, bytes).event_payload == binary_payload("application/octet-stream", bytes));
+}
+
+TEST_CASE("a CloudEvent without data is sent on without data, and null stays null") {
+  for (const char* members : {R"("n":1)", R"("datacontenttype":"application/json")", R"("data_base64":"")"}) {
+    const std::string payload = payload_of_cloudevent(members);
+    CHECK(body_of(payload).empty());
+    const std::string line = to_cloudevent(stored_with(payload));
+    CHECK(line.find(R"("data")") == std::string::npos);
+    CHECK(line.find("data_base64") == std::string::npos);
+    CHECK(parse_cloudevent(line).event_payload == payload);
+  }
+  CHECK(payload_of_cloudevent(R"("data":null)") == "null");
 }
 
 TEST_CASE("JSON from outside that looks like a binary payload is delivered as that JSON") {

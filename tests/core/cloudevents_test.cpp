@@ -60,8 +60,19 @@ TEST_CASE("optional columns and headers become extensions") {
   CHECK(line["tracestate"] == "v=\"1\"");
   CHECK(line["tenant"] == "x");
   CHECK(line["nested"] == R"({"traceparent":1})");
-  given.event_headers = R"({"traceparent":5)";
-  CHECK_FALSE(json::parse(to_cloudevent(given)).contains("traceparent"));
+}
+
+TEST_CASE("an event whose headers are no JSON object is not sent without them, unless they hold nothing") {
+  Event given = event();
+  for (const char* headers : {R"({"traceparent":5)", "[1]", R"("tenant=a")", "{\"a\":\"\xFF\"}"}) {
+    given.event_headers = headers;
+    CHECK_THROWS_WITH(to_cloudevent(given), Catch::StartsWith("event_headers of event 'E-1' is not"));
+    CHECK_THROWS_AS(cloudevent_attributes(given), InvalidEvent);
+  }
+  for (const char* headers : {"", "null", "[ ]", R"("")"}) {
+    given.event_headers = headers;
+    CHECK(to_cloudevent(given) == to_cloudevent(event()));
+  }
 }
 
 TEST_CASE("a source is a URI-reference") {
@@ -174,9 +185,8 @@ TEST_CASE("binary mode says the same as the whole object") {
 TEST_CASE("binary mode refuses what the whole object would") {
   const std::vector<Attribute> good{
       {"specversion", "1.0"}, {"id", "1"}, {"source", "s"}, {"type", "t"}, {"subject", "a/b"}};
-  CHECK(parse_cloudevent(good, "").event_payload == "null");
-  for (const Attribute& wrong : std::vector<Attribute>{
-           {"id", "2"}, {"eventversion", "x"}, {"Upper", "x"}, {"note", "a\xFF"}, {"datacontenttype", "plain"}}) {
+  for (const Attribute& wrong :
+       std::vector<Attribute>{{"id", "2"}, {"Upper", "x"}, {"note", "a\xFF"}, {"datacontenttype", "plain"}}) {
     CAPTURE(wrong.first);
     std::vector<Attribute> attributes = good;
     attributes.push_back(wrong);
@@ -215,7 +225,6 @@ TEST_CASE("an aggregate of its own wins over the subject") {
   const NewEvent given = parse_cloudevent(kForeign + R"(,"subject":"x","aggregatetype":"A","aggregateid":"1"})");
   CHECK(given.aggregate_type == "A");
   CHECK(given.aggregate_id == "1");
-  CHECK(given.event_payload == "null");
 }
 
 TEST_CASE("media types are taken, other texts are not") {
@@ -243,12 +252,9 @@ TEST_CASE("wrong CloudEvents are refused by attribute") {
       {"data_base64", kForeign + R"(,"data_base64":"e30=","data":1})"},
       {"waybillheaders", kForeign + R"(,"waybillheaders":"[]"})"},
       {"waybillorigin", kForeign + R"(,"waybillorigin":"a b"})"},
-      {"aggregateid", kForeign + R"(,"aggregatetype":"A"})"},
-      {"aggregatetype", kForeign + R"(,"aggregateid":"A"})"},
       {"time", kForeign + R"(,"subject":"a/b","time":"yesterday"})"},
-      {"eventversion", kForeign + R"(,"subject":"a/b","eventversion":"1"})"},
       {"eventversion", kForeign + R"(,"subject":"a/b","eventversion":1e1})"},
-      {"topic", kForeign + R"(,"subject":"a/b","topic":1})"},
+      {"topic", kForeign + R"(,"subject":"a/b","topic":[]})"},
       {"ext", kForeign + R"(,"subject":"a/b","ext":{}})"},
       {"ext", kForeign + R"(,"subject":"a/b","ext":1.5})"},
       {"some_ext", kForeign + R"(,"subject":"a/b","some_ext":"x"})"},
@@ -357,6 +363,50 @@ TEST_CASE("a CloudEvent leaves the second store as it came into the first") {
         RC_ASSERT(sent.dump() == given.dump());
       },
       2);
+}
+
+TEST_CASE("an extension that has the name of a column is stored and sent on, whatever its value") {
+  check_property(
+      "through two stores, in either mode",
+      [] {
+        const std::vector<json> values{"",
+                                       "2",
+                                       "02",
+                                       "1.0",
+                                       "a/b",
+                                       17,
+                                       true,
+                                       4294967296,
+                                       std::string(65, 'x'),
+                                       std::string(128, 'y'),
+                                       std::string(129, 'z')};
+        json given{{"specversion", "1.0"}, {"id", "1"}, {"source", "/shop"}, {"type", "paid"}, {"data", 1}};
+        if (*rc::gen::arbitrary<bool>()) given["subject"] = "ORDER/1";
+        for (const char* name : {"aggregatetype", "aggregateid", "eventversion", "topic", "routingkey", "traceid"})
+          if (*rc::gen::arbitrary<bool>()) given[name] = values[*rc::gen::inRange<std::size_t>(0, values.size())];
+        const NewEvent first = parse_cloudevent(given.dump());
+        RC_ASSERT(!find_violation(first, {}).has_value());
+        Event stored = event();
+        static_cast<EventContent&>(stored) = first;
+        static_cast<EventContent&>(stored) = *rc::gen::arbitrary<bool>()
+                                                 ? parse_cloudevent(to_cloudevent(stored))
+                                                 : parse_cloudevent(cloudevent_attributes(stored), "1");
+        RC_ASSERT(content_difference(stored, first).empty());
+        const json sent = json::parse(to_cloudevent(stored));
+        const auto text_of = [](const json& value) {
+          return value.is_string() ? value.get<std::string>() : value.dump();
+        };
+        for (const auto& attribute : given.items())
+          RC_ASSERT(text_of(sent.at(attribute.key())) == text_of(attribute.value()));
+      },
+      3);
+}
+
+TEST_CASE("an extension fills the column of its name where its text fits") {
+  const NewEvent given = parse_cloudevent(kForeign + R"(,"subject":"a/b","aggregateid":17,"eventversion":"2"})");
+  CHECK(given.aggregate_type == given.event_source);
+  CHECK(given.aggregate_id == "17");
+  CHECK(given.event_version == 2);
 }
 
 TEST_CASE("any bytes are a CloudEvent or a clear error") {

@@ -32,10 +32,6 @@ TEST_CASE("CloudEvent attributes that map to an event's columns are not also sto
   CHECK(parsed_with(R"("aggregatetype":"ORDER","aggregateid":"7")").event_headers == std::nullopt);
 }
 
-TEST_CASE("a CloudEvent with empty data_base64 gets a null payload") {
-  CHECK(parsed_with(R"("data_base64":"")").event_payload == "null");
-}
-
 TEST_CASE("an attribute without a name, and more attributes than any event holds, are refused") {
   CHECK_THROWS_AS(parsed_with(R"("":1)"), InvalidEvent);
   std::string members = R"("a":1)";
@@ -52,6 +48,9 @@ TEST_CASE("a header is sent as a CloudEvent attribute only if its value is valid
   for (const Header& one : {Header{R"({"urgent":true})", R"("urgent":true)", true},
                             {R"({"waybill:subject":5})", R"("subject":"shop/1")", true},
                             {R"({"waybill:subject":"\ud83d"})", R"("subject":"shop/1")", true},
+                            {R"({"waybill:aggregateid":"2"})", R"("aggregateid":"1")", true},
+                            {R"({"waybill:eventversion":"2"})", R"("eventversion":1)", true},
+                            {R"({"waybill:topic":"other"})", R"("topic":)", false},
                             {R"({"eventsource":"shop"})", R"("eventsource":)", false},
                             {R"({"traceparent":5})", R"("traceparent":)", false},
                             {R"({"tracestate":5})", R"("tracestate":)", false}}) {

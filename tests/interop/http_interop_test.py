@@ -1,11 +1,13 @@
 """HTTP against what others use: Node with the packages cloudevents and standardwebhooks, nginx, TLS by openssl."""
 
 import json
+import shutil
 import subprocess
 import unittest
+from pathlib import Path
 from urllib.parse import unquote
 
-from world import ConnectProxy, Receiver, Reply, World, event, eventually, free_port, stop
+from world import NODE_FOLDER, WAYBILL, ConnectProxy, Receiver, Reply, World, event, eventually, free_port, stop
 
 SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 NEXT_SECRET = "whsec_c2VjcmV0LW9mLXRoZS1uZXh0LXllYXIhIQ=="
@@ -44,6 +46,22 @@ class HttpInterop(unittest.TestCase):
         for one in events:
             self.assertEqual((one["source"], one["type"], one["topic"], one["specversion"]),
                              ("shop", "ORDER_PAID", "order.paid", "1.0"))
+
+    def test_events_of_the_javascript_sdk_are_accepted_and_sent_on_as_they_came(self):
+        server = self.world.start(WAYBILL, "serve", "--store", "sqlite:events.db", "--listen", 0, "--json", "--quiet",
+                                  stdout=subprocess.PIPE)
+        url = json.loads(server.stdout.readline())["listening"] + "/api/v1/events"
+        subprocess.run(["node", shutil.copy(Path(__file__).with_name("sender.mjs"), NODE_FOLDER), url], check=True)
+        with Receiver() as receiver:
+            self.drain_to(receiver.url)
+        for mode, text in (("binary", b"hello"), ("structured", b'"hello"')):
+            got = {one.headers.get("ce-waybillid", one.headers["ce-id"]): one for one in receiver.requests
+                   if one.headers["ce-source"] == f"/{mode}"}
+            self.assertEqual({name: one.body for name, one in got.items()},
+                             {"text": text, "bytes": b"\x08\x96\x01", "json": b'{"cents":5}', "none": b""})
+            for name, attribute, value in [("text", "subject", "sale/50% off"), ("bytes", "subject", "city/München"),
+                                           ("json", "eventversion", "1.0"), ("json", "aggregateid", "17")]:
+                self.assertEqual(unquote(got[name].headers[f"ce-{attribute}"]), value)
 
     def test_binary(self):
         done, lines = self.deliver("binary", [SECRET], [SECRET])

@@ -98,7 +98,7 @@ class DescriptionTest(unittest.TestCase):
         self.world.put([event(number, event_headers={"a": "b"}) for number in (1, 2)])
         self.world.waybill("relay", "--to", "exec:true", "--drain")
         self.world.put([event(3, max_retry_count=1)])
-        self.world.waybill("relay", "--to", "exec:false", "--drain")
+        self.world.waybill("relay", "--to", "exec:false", "--drain", status=3)
         self.world.waybill("rollup")
         for name, to in (("hook", HOOK), ("program", "exec:true")):
             self.world.waybill("subscriptions", "add", name, "--to", to, "--from", "start")
@@ -135,7 +135,7 @@ class DescriptionTest(unittest.TestCase):
         self.world.waybill("subscriptions", "add", "books", "--to", "exec:false", "--attempts", "1")
         self.world.put([event(number, aggregate="same") for number in (4, 5)])
         self.world.waybill("relay", "--config", "routes.toml", "--order", "aggregate", "--drain",
-                           "--allow-destination", "exec:false")
+                           "--allow-destination", "exec:false", status=3)
         dead = {"filter": {"status": "dead"}, "dry_run": True}
         for method, path, body, query, keys in [
             ("get", "event", None, {"event_no": "E5"}, ["reasons", "until", "cure", "label"]),

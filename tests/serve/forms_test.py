@@ -99,16 +99,14 @@ class Forms(unittest.TestCase):
         self.assertEqual(json.loads((self.world.folder / "got").read_text()), HEADERS)
 
     def test_event_headers_cannot_inject_or_override_http_headers(self):
-        self.world.put([event(1, event_headers=HEADERS), event(2, event_headers={**MANY, "traceparent": "t" * 300})])
+        self.world.put([event(1, event_headers=HEADERS)])
         (self.world.folder / "own").write_text("Ce-Flag: mine\n")
         with Receiver() as receiver:
             self.deliver(f"{receiver.url}/?header_file=own&concurrency=1")
-        requests = [one.headers for one in receiver.requests]
+        (request,) = receiver.requests
         wanted = {"ce-tenant": ["a%0D%0AX-Evil:%201"], "X-Evil": None, "Authorization": None, "ce-id": ["E1"],
                   "Content-Type": ["application/json"], "ce-empty": [""], "ce-flag": ["mine"], "ce-xrequestid": ["r"]}
-        self.assertEqual({name: requests[0].get_all(name) for name in wanted}, wanted)
-        self.assertEqual(sum(f"ce-{name}" in requests[1] for name in MANY) + int(requests[1]["ce-waybillomitted"]), 200)
-        self.assertIn("ce-traceparent", requests[1])
+        self.assertEqual({name: request.headers.get_all(name) for name in wanted}, wanted)
 
     def test_an_event_forwarded_to_another_waybill_arrives_unchanged(self):
         given = cloudevent("i" * 99, source="/s" * 99, type="t" * 99, subject="a.jpg", dataschema="urn:a", count=5,
@@ -126,6 +124,26 @@ class Forms(unittest.TestCase):
                 second = {one["id"]: one for one in map(json.loads, lines.splitlines()) if one.pop("waybillorigin")}
                 self.assertEqual(second, first)
 
+    def test_ce_headers_that_were_not_encoded_are_taken_whole(self):
+        meant = {"50% off": "50% off", "a%20b 5%": "a%20b 5%", "%FC": "%FC", "M\xfcnchen": "München",
+                 "M%C3%BCnchen%25": "München%"}
+        server = Server(self.world)
+        for number, header in enumerate(meant):
+            headers = {f"ce_{name}": value for name, value in cloudevent(number, note=header).items()}
+            self.assertEqual(server.post("{}", **headers)[0], 201)
+        self.assertEqual([json.loads(line)["note"] for line in self.deliver("stdout:").splitlines()], [*meant.values()])
+
+    def test_a_body_without_a_content_type_keeps_its_bytes_whatever_it_begins_with(self):
+        bodies = [gzip.compress(b"{}"), b"\xef\xbb\xbf{}", b"hello", b""]
+        server = Server(self.world)
+        for number, body in enumerate(bodies):
+            headers = {f"ce_{name}": value for name, value in cloudevent(number, subject="a/b").items()}
+            self.assertEqual(server.post(body, "", **headers)[0], 201)
+        with Receiver() as receiver:
+            self.deliver(f"{receiver.url}/?concurrency=1")
+        self.assertEqual([(one.headers["Content-Type"], one.body) for one in receiver.requests],
+                         [("application/octet-stream", body) for body in bodies])
+
     def test_one_cloudevent_posted_in_different_modes_and_encodings_is_recognised_as_a_duplicate(self):
         token = "0123456789abcdef0"
         (self.world.folder / "tokens").write_text(f"ingest me {token}\n")
@@ -139,7 +157,8 @@ class Forms(unittest.TestCase):
                          [201, 200, 401, 401])
         for blanks, time in enumerate(("T00:00:00.1234567890123Z", "t23:59:60z", " 00:00:00-00:00")):
             data = base64.b64encode(b'"???>>>"' + b" " * blanks).decode()
-            self.assertEqual(post(cloudevent(1, n=5, data_base64=data, time="2026-06-30" + time), ONE.upper()), 200)
+            again = cloudevent(1, n=5, datacontenttype="application/json", data_base64=data, time="2026-06-30" + time)
+            self.assertEqual(post(again, ONE.upper()), 200)
         binary = {f"ce_{name}": value for name, value in cloudevent(1, n="5").items()}
         self.assertEqual(post('"???>>>"', "Application/JSON ; charset=UTF-8", **binary), 200)
         packed = gzip.compress(body)

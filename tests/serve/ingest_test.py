@@ -89,14 +89,22 @@ class Ingest(unittest.TestCase):
                 self.assertEqual(answer[0], status, answer)
                 self.assertIn(word, str(answer[1]))
         headers = {"ce_specversion": "1.0", "ce_id": "1", "ce_source": "s", "ce_type": "t", "ce_subject": "a/b"}
-        for more, content_type, status, word in [({"ce_id": "100%"}, JSON, 400, "ce-id"), ({}, "plain", 400, "type"),
-                                                 ({}, "application/x-www-form-urlencoded", 415, ""),
-                                                 ({"ce_id": "%FF"}, JSON, 400, "id"), ({"ce_id": ""}, JSON, 400, "id")]:
+        for more, content_type, status, word in [({}, "plain", 400, "type"), ({"ce_id": ""}, JSON, 400, "id"),
+                                                 ({}, "application/x-www-form-urlencoded", 415, "")]:
             answer = self.server.post("{}", content_type, **{**headers, **more})
             self.assertEqual(answer[0], status, answer)
             self.assertIn(word, str(answer[1]))
         self.assertEqual(self.server.post("{", **headers)[0], 400)
         self.assertEqual(self.stored(), {})
+
+    def test_a_repeat_of_a_cancelled_event_is_accepted_and_says_so(self):
+        self.serve()
+        self.server.post(event(1))
+        self.world.waybill("cancel", "E1")
+        for headers in ({}, {"Prefer": "return=minimal"}):
+            self.assertEqual(self.server.post(event(1), **headers), (200, {"event_no": "E1", "status": "cancelled"}))
+        status, answer = self.server.post([event(1), event(2)])
+        self.assertEqual((status, [one["status"] for one in answer["results"]]), (200, ["cancelled", "inserted"]))
 
     def test_of_many_the_good_ones_are_stored_and_each_has_its_result(self):
         self.serve()

@@ -88,6 +88,20 @@ TEST_CASE("http: binary mode has the attributes in headers and the payload as bo
   CHECK(request.headers.count("expect") == 0);
 }
 
+TEST_CASE("http: binary mode sends all of an event's headers, or else the event is dead") {
+  HttpServer server([](const HttpRequest&) { return http_reply(204); });
+  std::vector<Event> events = sample_events(3);
+  events[0].event_headers = R"({"claims":")" + std::string(9'000, 'q') + R"("})";
+  events[1].event_headers = R"({"claims":")" + std::string(40'000, 'q') + R"("})";
+  events[2].event_headers = "{";
+  const std::vector<Outcome> outcomes = open_http(server.url())->deliver(events, kBudget);
+  CHECK(kinds(outcomes) == std::vector{Kind::delivered, Kind::rejected, Kind::rejected});
+  CHECK_THAT(outcomes[1].reason, Contains("mode=structured"));
+  CHECK_THAT(outcomes[2].reason, Contains("event_headers"));
+  REQUIRE(server.requests().size() == 1);
+  CHECK(server.requests()[0].headers.at("ce-claims").size() == 9'000);
+}
+
 TEST_CASE("http: structured mode is one CloudEvent, batch mode an array of them") {
   HttpServer server([](const HttpRequest&) { return http_reply(200); });
   const std::vector<Event> events = sample_events(5);

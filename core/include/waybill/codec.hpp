@@ -27,15 +27,15 @@ namespace waybill {
 [[nodiscard]] NewEvent parse_event(std::string_view line);
 /// A CloudEvents 1.0 structured-mode object: id -> event_no, source -> event_source, type -> event_type, subject ->
 /// "type/id" of the aggregate (unless aggregatetype and aggregateid are there), time -> create_time, data ->
-/// event_payload (null when missing), the other extensions of to_cloudevent() back to their columns; all else becomes
-/// headers, and so does what is too long for its column (docs/reference/cloudevents.md). Throws as parse_event().
+/// event_payload (an empty body when missing), the other extensions of to_cloudevent() back to their columns; all else
+/// becomes headers, and so does what does not fit its column (docs/reference/cloudevents.md). Throws as parse_event().
 [[nodiscard]] NewEvent parse_cloudevent(std::string_view line);
 
 /// A name and its value as text.
 using Attribute = std::pair<std::string, std::string>;
 /// The same in binary mode: attributes as cloudevent_attributes() gives them, datacontenttype among them when it is
-/// known, and the data on its own. The data becomes the payload as it is (null when empty); whether it is JSON says
-/// find_violation().
+/// known, and the data on its own. Data without a type is JSON if it parses, and else bytes. Whether data that is
+/// labelled JSON is valid says find_violation().
 [[nodiscard]] NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_view data);
 
 /// All columns, in the table's order; id as a string, times RFC 3339, payload and headers as JSON (as a string when a
@@ -45,7 +45,8 @@ using Attribute = std::pair<std::string, std::string>;
 /// create_time, datacontenttype, data; extensions aggregatetype, aggregateid, eventversion, topic, routingkey, traceid,
 /// and the headers (docs/reference/cloudevents.md). A source that is no URI-reference is percent-encoded and kept as it
 /// was in the extension eventsource. The payload's text is not changed, but for line feeds and tabs between its values.
-/// Throws InvalidEvent when number, source or type is empty, a text is not UTF-8 or the payload not JSON. No line feed.
+/// Throws InvalidEvent when number, source or type is empty, a text is not UTF-8, the payload is not JSON or the
+/// headers are no JSON object. No line feed.
 [[nodiscard]] std::string to_cloudevent(const Event& event);
 /// Names (plain ASCII) and values that a transport adds to an event's attributes.
 using ExtraAttributes =

@@ -19,7 +19,6 @@
 #include "codec/json_object.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/hash.hpp"
-#include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 
@@ -65,14 +64,17 @@ void write_attributes(Sink& line, const Event& event, const ExtraAttributes* tak
   if (!subject.empty()) line.text("subject", subject);
   line.text("time", envelope.time ? *envelope.time : format_time(event.create_time));
   line.text("datacontenttype", envelope.datacontenttype ? *envelope.datacontenttype : kJsonContentType);
-  line.text("aggregatetype", event.aggregate_type);
-  line.text("aggregateid", event.aggregate_id);
-  line.number("eventversion", event.event_version);
+  line.text("aggregatetype", envelope.aggregatetype ? *envelope.aggregatetype : event.aggregate_type);
+  line.text("aggregateid", envelope.aggregateid ? *envelope.aggregateid : event.aggregate_id);
+  if (envelope.eventversion)
+    line.text("eventversion", *envelope.eventversion);
+  else
+    line.number("eventversion", event.event_version);
   // A source that is no URI-reference could not be told from its escaped form.
   if (source != given_source) line.text("eventsource", given_source);
-  line.text_if_set("topic", event.topic);
-  line.text_if_set("routingkey", event.routing_key);
-  line.text_if_set("traceid", event.trace_id);
+  line.text_if_set("topic", envelope.topic ? envelope.topic : event.topic);
+  line.text_if_set("routingkey", envelope.routingkey ? envelope.routingkey : event.routing_key);
+  line.text_if_set("traceid", envelope.traceid ? envelope.traceid : event.trace_id);
   if (envelope.id) line.text("waybillno", event.event_no);
   if (const auto receipt = parse_received_from(event)) {
     if (!receipt->origin.empty()) line.text("waybillorigin", receipt->origin);
@@ -131,6 +133,11 @@ void check_attribute_count(std::size_t count) {
                        "more than " + std::to_string(kMaxAttributesPerEvent) + " attributes for event_headers");
 }
 
+void require_cloudevents_type(const JsonMember& member) {
+  if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
+    throw_invalid_member(member.key, "must be a string, a whole number or a boolean");
+}
+
 /// The attributes of one CloudEvent by name. It holds views into `line`, which must outlive it.
 class ParsedAttributes {
  public:
@@ -143,6 +150,9 @@ class ParsedAttributes {
 
   [[nodiscard]] const std::vector<JsonMember>& members() const { return members_; }
 
+  [[nodiscard]] bool has(std::string_view name) const {
+    return std::any_of(members_.begin(), members_.end(), [&](const JsonMember& member) { return member.key == name; });
+  }
   /// Null is the same as not there.
   [[nodiscard]] const JsonMember* find(std::string_view name) const {
     for (const JsonMember& member : members_)
@@ -154,6 +164,13 @@ class ParsedAttributes {
     if (member == nullptr) return std::nullopt;
     return text_of(*member);
   }
+  /// The sender chooses the type of an extension. Each has a text form, in which binary mode would have brought it.
+  [[nodiscard]] std::optional<std::string> extension_text(std::string_view name) const {
+    const JsonMember* member = find(name);
+    if (member == nullptr) return std::nullopt;
+    require_cloudevents_type(*member);
+    return member->kind == JsonKind::string ? text_of(*member) : std::string{member->raw};
+  }
   [[nodiscard]] std::string required_text(std::string_view name) const {
     std::optional<std::string> value = optional_text(name);
     if (!value.has_value() || value->empty()) throw_invalid_member(name, "is required and must not be empty");
@@ -164,10 +181,16 @@ class ParsedAttributes {
   std::vector<JsonMember> members_;
 };
 
-/// Returns the value to store in the attribute's column. If it must be shortened, the whole value goes into `headers`.
-std::string truncate_to_column(std::string_view name, const std::string& value, JsonObjectWriter& headers) {
-  std::string column = fitted(value);
-  if (column != value) headers.text(std::string{kPreservedAttributePrefix}.append(name), value);
+void preserve(std::string_view name, std::string_view value, JsonObjectWriter& headers) {
+  headers.text(std::string{kPreservedAttributePrefix}.append(name), value);
+}
+
+/// Returns the value to store in the attribute's column, which can't be empty. If that is not the attribute's own
+/// value, this goes into `headers`.
+std::string truncate_to_column(std::string_view name, const std::string& value, JsonObjectWriter& headers,
+                               std::string_view if_empty = {}) {
+  std::string column = value.empty() ? std::string{if_empty} : fitted(value);
+  if (column != value) preserve(name, value, headers);
   return column;
 }
 
@@ -181,20 +204,38 @@ void set_aggregate_from_subject(const std::string& subject, NewEvent& event) {
 }
 
 void read_aggregate(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
-  std::optional<std::string> type = attributes.optional_text("aggregatetype");
-  std::optional<std::string> id = attributes.optional_text("aggregateid");
-  if (id && !type) throw_invalid_member("aggregatetype", "is required beside aggregateid");
-  if (type && !id) throw_invalid_member("aggregateid", "is required beside aggregatetype");
+  const std::optional<std::string> type = attributes.extension_text("aggregatetype");
+  const std::optional<std::string> id = attributes.extension_text("aggregateid");
   const JsonMember* given = attributes.find("subject");
   // If the aggregate is given, the subject is not needed, so one that is not a string is ignored instead of refused.
-  const std::string subject = given == nullptr || (type && given->text.empty()) ? "" : text_of(*given);
-  if (type && id) {
-    event.aggregate_type = fitted(std::move(*type));
-    event.aggregate_id = fitted(std::move(*id));
+  const std::string subject = given == nullptr || (id && given->text.empty()) ? "" : text_of(*given);
+  if (id) {
+    event.aggregate_type = event.event_source;
+    event.aggregate_id = truncate_to_column("aggregateid", *id, headers, event.event_no);
   } else {
     set_aggregate_from_subject(subject, event);
   }
-  if (is_custom_subject(subject, event)) headers.text(std::string{kPreservedAttributePrefix} + "subject", subject);
+  if (type) event.aggregate_type = truncate_to_column("aggregatetype", *type, headers, event.event_source);
+  if (is_custom_subject(subject, event)) preserve("subject", subject, headers);
+}
+
+/// Reads the other extensions that have a column. Any sender may use these names, for values of its own kind.
+void read_column_extensions(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
+  if (const auto text = attributes.extension_text("eventversion")) {
+    if (const auto version = event_version_in(*text))
+      event.event_version = *version;
+    else
+      preserve("eventversion", *text, headers);
+  }
+  const auto column_of = [&](std::string_view name) {
+    constexpr std::size_t kWidth = 128;
+    std::optional<std::string> text = attributes.extension_text(name);
+    if (text && utf8_length(*text) > kWidth) text = truncate_to_column(name, *text, headers);
+    return text;
+  };
+  event.topic = column_of("topic");
+  event.routing_key = column_of("routingkey");
+  event.trace_id = column_of("traceid");
 }
 
 /// Sets event_source. Returns true if it came from `eventsource`, which holds the unescaped form of `source`.
@@ -215,7 +256,7 @@ void read_time(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWr
     throw_invalid_member("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
   if (*event.create_time >= kFirstStorableTime) return;
   event.create_time.reset();  // no column holds it, and a Go program's unset time is in the year 1
-  headers.text(std::string{kPreservedAttributePrefix} + "time", *time);
+  preserve("time", *time, headers);
 }
 
 void read_origin_attributes(const ParsedAttributes& attributes, NewEvent& event) {
@@ -226,30 +267,29 @@ void read_origin_attributes(const ParsedAttributes& attributes, NewEvent& event)
   if (!origin.empty() || !original_event_no.empty()) event.remark = received_from_remark({origin, original_event_no});
 }
 
-bool has_binary_type(const ParsedAttributes& attributes) {
-  const std::optional<std::string> type = attributes.optional_text("datacontenttype");
-  return type && !is_json_type(*type);
+/// Returns the payload for the body of binary mode. Without a type, it is JSON if it parses, since the SDK for Python
+/// sends JSON so. A body that is labelled JSON is not checked here: find_violation() reports an invalid one later.
+std::string payload_of_body(const std::string& type, std::string_view body) {
+  // The SDK for JavaScript gives this label to any text or bytes that have no datacontenttype.
+  constexpr std::string_view kLabelOfUntypedData = "application/json; charset=utf-8";
+  const bool must_be_json = is_json_type(type) && type != kLabelOfUntypedData && !body.empty();
+  return must_be_json && !looks_like_binary_payload(body) ? std::string{body} : payload_of(type, body);
 }
 
-/// Returns the payload for a CloudEvent's data. Data that should be JSON is not checked here: if it is invalid, it is
-/// kept as it is, and find_violation() reports that later.
-std::string payload_of_data(const ParsedAttributes& attributes, std::string_view data) {
-  const std::string type = attributes.optional_text("datacontenttype").value_or("");
-  if (has_binary_type(attributes)) return binary_payload(type, data);
-  if (data.empty()) return "null";
-  return looks_like_binary_payload(data) ? payload_of(type, data) : std::string{data};
-}
-
+/// Returns the payload for the data of structured mode. Without a type, `data` is JSON and `data_base64` is not. No
+/// data is an empty body, which differs from the JSON value null (the specification's JSON format, 3.1.1).
 std::string read_data(const ParsedAttributes& attributes) {
+  const std::string type = attributes.optional_text("datacontenttype").value_or("");
   const JsonMember* data = attributes.find("data");
-  const std::optional<std::string> base64 = attributes.optional_text("data_base64");
-  if (!base64 && data == nullptr) return payload_of_data(attributes, "");
-  if (!base64) return payload_of_data(attributes, has_binary_type(attributes) ? text_of(*data) : data->raw);
-  if (data != nullptr) throw_invalid_member("data_base64", "can't stand beside data");
-  const std::optional<std::string> bytes = base64_decode(*base64);
-  if (!bytes) throw_invalid_member("data_base64", "is not base64");
-  if (bytes->empty()) return payload_of_data(attributes, "");
-  return payload_of(attributes.optional_text("datacontenttype").value_or(""), *bytes);
+  if (const std::optional<std::string> base64 = attributes.optional_text("data_base64")) {
+    if (data != nullptr) throw_invalid_member("data_base64", "can't stand beside data");
+    const std::optional<std::string> bytes = base64_decode(*base64);
+    if (!bytes) throw_invalid_member("data_base64", "is not base64");
+    return payload_of(type.empty() ? "application/octet-stream" : type, *bytes);
+  }
+  if (!type.empty() && !is_json_type(type)) return binary_payload(type, data == nullptr ? "" : text_of(*data));
+  if (data == nullptr) return attributes.has("data") ? "null" : payload_of(type, "");
+  return looks_like_binary_payload(data->raw) ? payload_of(type, data->raw) : std::string{data->raw};
 }
 
 /// Adds to `headers` each attribute that is not stored in a column.
@@ -260,8 +300,7 @@ void read_extensions(const ParsedAttributes& attributes, bool original_source, J
     if (name == "datacontenttype" && (member.text == kJsonContentType || !is_json_type(member.text))) continue;
     if (name == "eventsource" && original_source) continue;
     if (name == "waybillheaders" || name == "waybillorigin" || name == "waybillid" || name == "waybillno") continue;
-    if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
-      throw_invalid_member(name, "must be a string, a whole number or a boolean");
+    require_cloudevents_type(member);
     headers.raw(name, member.raw);
   }
 }
@@ -303,10 +342,7 @@ NewEvent read_event(const ParsedAttributes& attributes) {
   read_aggregate(attributes, event, headers);
   read_time(attributes, event, headers);
   read_origin_attributes(attributes, event);
-  if (const JsonMember* version = attributes.find("eventversion")) event.event_version = int_of(*version);
-  event.topic = attributes.optional_text("topic");
-  event.routing_key = attributes.optional_text("routingkey");
-  event.trace_id = attributes.optional_text("traceid");
+  read_column_extensions(attributes, event, headers);
   if (const auto type = attributes.optional_text("datacontenttype"); type && !is_json_type(*type))
     require_content_type(*type);
   read_extensions(attributes, original_source, headers);
@@ -351,10 +387,10 @@ std::string traceparent_of(const Event& event) {
 
 std::string to_cloudevent(const Event& event) {
   return validate_and_write_json(event, event.event_payload.size(), nullptr, [&](JsonObjectWriter& line) {
-    if (const auto body = binary_body(event.event_payload))
-      line.text("data_base64", base64_encode(body->bytes));
-    else
+    if (const auto body = binary_body(event.event_payload); !body)
       line.json("data", event.event_payload);
+    else if (!body->bytes.empty())
+      line.text("data_base64", base64_encode(body->bytes));
   });
 }
 
@@ -389,13 +425,12 @@ NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_vie
   for (const auto& [name, value] : attributes) {
     require_valid_attribute_name(name);
     if (!utf8_length(value).has_value()) throw_invalid_member(name, "is not valid UTF-8");
-    const auto version = name == "eventversion" ? detail::parse_number<std::int32_t>(value) : std::nullopt;
-    version ? line.number(name, *version) : line.text(name, value);
+    line.text(name, value);
   }
   const std::string text = std::move(line).finish();
   const ParsedAttributes all{text};
   NewEvent event = read_event(all);
-  event.event_payload = payload_of_data(all, data);
+  event.event_payload = payload_of_body(all.optional_text("datacontenttype").value_or(""), data);
   return event;
 }
 

@@ -1,5 +1,5 @@
 // Maps an event's headers to the attributes of a CloudEvent (its "envelope"). Most headers become extension attributes.
-// A header `waybill:NAME` instead holds the original of a core attribute that its column could not keep, such as an id
+// A header `waybill:NAME` instead holds the original of an attribute that its column could not keep, such as an id
 // that fitted() has shortened to 64 characters.
 //
 // The file also reads and writes the "receipt", a text in a received event's `remark` column that names the store from
@@ -41,8 +41,8 @@ bool is_custom_json_content_type(std::string_view type) {
   return type != kJsonContentType && is_json_type(type) && is_content_type(type);
 }
 
-/// Returns the member for a header that stands for a core attribute, or else nullptr. Id, source and type count only if
-/// their column was made from them, so that no header can make an event pass for another.
+/// Returns the member for a header that stands for an attribute with a column, or else nullptr. A header counts only if
+/// the column was made from it, so that no header can make an event pass for another.
 std::optional<std::string>* core_attribute_for_header(const JsonMember& header, const EventContent& event,
                                                       Envelope& envelope) {
   const std::string& text = header.text;
@@ -50,10 +50,19 @@ std::optional<std::string>* core_attribute_for_header(const JsonMember& header, 
   if (header.key == "datacontenttype" && is_custom_json_content_type(text)) return &envelope.datacontenttype;
   if (!header.key.starts_with(kPreservedAttributePrefix)) return nullptr;
   const std::string_view name = std::string_view{header.key}.substr(kPreservedAttributePrefix.size());
-  const auto became = [&](const std::string& column) { return text != column && fitted(text) == column; };
+  const auto became = [&](const auto& column) { return text != column && fitted(text) == column; };
   if (name == "id" && became(event.event_no)) return &envelope.id;
   if (name == "source" && became(event.event_source)) return &envelope.source;
   if (name == "type" && became(event.event_type)) return &envelope.type;
+  if (name == "aggregatetype" &&
+      (text.empty() ? event.aggregate_type == event.event_source : became(event.aggregate_type)))
+    return &envelope.aggregatetype;
+  if (name == "aggregateid" && (text.empty() ? event.aggregate_id == event.event_no : became(event.aggregate_id)))
+    return &envelope.aggregateid;
+  if (name == "eventversion" && event.event_version == 1 && !event_version_in(text)) return &envelope.eventversion;
+  if (name == "topic" && became(event.topic)) return &envelope.topic;
+  if (name == "routingkey" && became(event.routing_key)) return &envelope.routingkey;
+  if (name == "traceid" && became(event.trace_id)) return &envelope.traceid;
   if (name == "time" && parse_time(text).value_or(kFirstStorableTime) < kFirstStorableTime) return &envelope.time;
   return name == "subject" && is_custom_subject(text, event) ? &envelope.subject : nullptr;
 }
@@ -82,6 +91,19 @@ bool convert_to_cloudevents_type(JsonMember& header) {
   return false;
 }
 
+/// Programs write these for "no headers": an ORM stores its null as JSON, and PHP's empty map is an empty array.
+bool stands_for_no_headers(std::string headers) {
+  std::erase_if(headers, is_json_blank);
+  return headers.empty() || headers == "null" || headers == "[]" || headers == R"("")";
+}
+
+std::vector<JsonMember> header_members(const EventContent& event) {
+  if (auto members = stored_members(*event.event_headers)) return std::move(*members);
+  if (stands_for_no_headers(*event.event_headers)) return {};
+  throw InvalidEvent("event_headers", "event_headers of event '" + utf8::for_message(event.event_no) + "' is " +
+                                          json_fault(*event.event_headers).value_or("not a JSON object"));
+}
+
 }  // namespace
 
 std::string uri_reference(std::string_view text) {
@@ -108,6 +130,11 @@ std::string uri_reference(std::string_view text) {
 bool is_custom_subject(const std::string& subject, const EventContent& event) {
   if (subject.empty()) return event.aggregate_type == event.event_source;
   return subject != event.aggregate_type + "/" + event.aggregate_id;
+}
+
+std::optional<std::int32_t> event_version_in(std::string_view text) {
+  const auto version = detail::parse_number<std::int32_t>(text);
+  return version && std::to_string(*version) == text ? version : std::nullopt;
 }
 
 bool is_stored_in_column(std::string_view attribute) {
@@ -150,8 +177,7 @@ std::string received_from_remark(const ReceivedFrom& receipt) {
 Envelope envelope_of(const EventContent& event) {
   Envelope envelope;
   if (!event.event_headers) return envelope;
-  // Another program may have written something that is not an object.
-  std::vector<JsonMember> headers = stored_members(*event.event_headers).value_or(std::vector<JsonMember>{});
+  std::vector<JsonMember> headers = header_members(event);
   std::set<std::string> names;
   for (JsonMember& header : headers) {
     if (auto* place = core_attribute_for_header(header, event, envelope)) *place = header.text;

@@ -2,6 +2,7 @@
 // The mapping between an event's headers and the attributes of a CloudEvent (its "envelope").
 // Reading and writing CloudEvents share these rules for where an event keeps the attributes that have no column.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,6 +30,8 @@ void require_content_type(std::string_view type);
 /// Returns whether a received subject must be kept in a header, because it is not the `TYPE/ID` that the aggregate
 /// gives. A missing subject counts if the aggregate's type is the source, since the aggregate was then made up for it.
 [[nodiscard]] bool is_custom_subject(const std::string& subject, const EventContent& event);
+/// Returns the number if event_version can hold it and gives the same text back.
+[[nodiscard]] std::optional<std::int32_t> event_version_in(std::string_view text);
 /// Returns whether the attribute is stored in a column.
 [[nodiscard]] bool is_stored_in_column(std::string_view attribute);
 
@@ -53,9 +56,16 @@ struct Envelope {
   std::optional<std::string> subject;  ///< An empty string means that there is no subject.
   std::optional<std::string> time;
   std::optional<std::string> datacontenttype;
+  std::optional<std::string> aggregatetype;
+  std::optional<std::string> aggregateid;
+  std::optional<std::string> eventversion;
+  std::optional<std::string> topic;
+  std::optional<std::string> routingkey;
+  std::optional<std::string> traceid;
   std::vector<JsonMember> extensions;  ///< They are strings, integers and booleans, each with its `text`.
   bool is_lossless{true};              ///< The headers can be restored exactly from these fields.
 };
+/// Throws InvalidEvent if the headers hold something other than a JSON object, which no attribute could carry.
 [[nodiscard]] Envelope envelope_of(const EventContent& event);
 
 }  // namespace waybill

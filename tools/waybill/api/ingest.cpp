@@ -51,12 +51,6 @@ std::string type_parameter(const HttpRequest& request, const char* name) {
   return all.substr(0, all.find(';'));
 }
 
-std::string attribute_value(const std::string& name, std::string_view header) {
-  std::optional<std::string> value = detail::attribute_of_header(header);
-  if (!value) throw InvalidEvent(name, "ce-" + name + ": holds a % that begins no %XX; write it as %25");
-  return std::move(*value);
-}
-
 /// Those of binary mode, which are headers.
 std::vector<Attribute> attributes_of(const HttpRequest& request) {
   std::vector<Attribute> attributes;
@@ -65,7 +59,7 @@ std::vector<Attribute> attributes_of(const HttpRequest& request) {
     std::string name = detail::folded(header);
     if (!name.starts_with("ce-") || (name == "ce-datacontenttype" && !type.empty())) continue;
     name.erase(0, 3);
-    attributes.emplace_back(name, attribute_value(name, value));
+    attributes.emplace_back(name, detail::attribute_of_header(value));
   }
   if (!type.empty()) attributes.emplace_back("datacontenttype", type);
   return attributes;
@@ -95,7 +89,7 @@ constexpr auto kFormats = std::to_array<Format>({
     {"application/octet-stream"},
 });
 constexpr Format kBinaryMode{""};
-constexpr Format kBinaryModeOfBytes{""};  ///< the data is not JSON
+constexpr Format kBinaryModeOfBytes{""};  ///< the data is not said to be JSON
 
 /// A body that is not JSON is kept as it is, whatever it begins with.
 bool is_gzipped(std::string_view body, const Format& format) {
@@ -114,7 +108,7 @@ const Format* format_of(const HttpRequest& request) {
   const bool is_binary_mode = !request.header("ce-specversion").empty() && !type.starts_with("application/cloudevents");
   // curl sends this type when none is given, and its user would not notice that the JSON was kept as bytes.
   if (is_binary_mode && type == "application/x-www-form-urlencoded" && !json_fault(request.body)) return nullptr;
-  if (is_binary_mode) return type.empty() || is_json_type(type) ? &kBinaryMode : &kBinaryModeOfBytes;
+  if (is_binary_mode) return is_json_type(type) ? &kBinaryMode : &kBinaryModeOfBytes;
   const auto* found =
       std::find_if(kFormats.begin(), kFormats.end(), [&](const Format& format) { return format.type == type; });
   return found == kFormats.end() ? nullptr : found;
@@ -132,6 +126,9 @@ void settle(Result& result, const AppendAnswer& appended) {
         break;
       case AppendStatus::duplicate:
         result.status = "duplicate";
+        break;
+      case AppendStatus::cancelled:
+        result.status = "cancelled";
         break;
       case AppendStatus::conflict:
         result.status = "conflict";
@@ -255,6 +252,7 @@ std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request,
   return context.appender->try_submit(std::move(events), std::move(keep)) ? intake : nullptr;
 }
 
+/// A sender is told of a cancelled event even if it wants no results, because that event will not be delivered.
 bool is_stored(const Result& result) {
   const std::string_view status = result.status;
   return status == "inserted" || status == "duplicate";

@@ -39,26 +39,41 @@ std::string header(std::string_view prefix, std::string_view name, std::string_v
   return line;
 }
 
-/// The attributes of binary mode. `further` are the route's own headers, which no extension repeats. Returns how many
-/// extensions found no room: common servers refuse a request with more than 8 KiB or 100 lines of headers.
-std::size_t put_binary(const std::vector<Attribute>& attributes, const OwnHeaders& further,
-                       std::vector<std::string>& headers) {
-  constexpr std::size_t kMostBytes = 6U << 10;
-  constexpr std::size_t kMostLines = 64;
-  std::size_t bytes = 0;
-  std::size_t omitted = 0;
+/// The attributes of binary mode. `further` are the route's own headers, which no extension repeats.
+void put_binary(const std::vector<Attribute>& attributes, const OwnHeaders& further,
+                std::vector<std::string>& headers) {
   for (const auto& [name, value] : attributes) {
     const bool is_type = name == "datacontenttype";
     std::string line = is_type ? "Content-Type: " + value : header("ce-", name, value);
-    const bool is_full = bytes + line.size() > kMostBytes || headers.size() >= kMostLines;
-    if (!is_type && (is_full || further.has({line.data(), name.size() + 3})) && !is_fixed_attribute(name)) {
-      if (is_full) ++omitted;
-      continue;
-    }
-    bytes += line.size();
-    headers.push_back(std::move(line));
+    if (is_type || !further.has({line.data(), name.size() + 3}) || is_fixed_attribute(name))
+      headers.push_back(std::move(line));
   }
-  return omitted;
+}
+
+struct HeaderRoom {
+  std::size_t bytes;
+  std::size_t lines;
+};
+
+/// This leaves room for the other headers within the 8 KiB and 100 lines that common servers and proxies take.
+constexpr HeaderRoom kRoomAtAnyServer{6U << 10, 64};
+/// Few servers take more, so trying would only keep the event's aggregate waiting through all its attempts.
+constexpr HeaderRoom kRoomWorthTrying{32U << 10, 100};
+
+HeaderRoom room_for(const std::vector<std::string>& headers) {
+  HeaderRoom needed{0, headers.size()};
+  for (const std::string& line : headers) needed.bytes += line.size();
+  return needed;
+}
+
+bool fits(HeaderRoom needed, HeaderRoom room) { return needed.bytes <= room.bytes && needed.lines <= room.lines; }
+
+[[noreturn]] void throw_too_large_for_headers(HeaderRoom needed) {
+  throw InvalidEvent("event_headers", "its attributes take " + std::to_string(needed.lines) + " HTTP headers with " +
+                                          std::to_string(needed.bytes) + " bytes, the limits are " +
+                                          std::to_string(kRoomWorthTrying.lines) + " and " +
+                                          std::to_string(kRoomWorthTrying.bytes) +
+                                          "; mode=structured sends them in the body");
 }
 
 /// The body of binary mode is the payload itself, unless that has to be decoded.
@@ -119,14 +134,15 @@ Request RequestWriter::write(const Event& event, Timestamp now) const {
     for (auto& [name, value] : attributes)
       if (name == "datacontenttype") value = content_type_;
   request.headers.reserve(attributes.size() + headers_.size() + 8);
-  const std::size_t omitted = mode_ == HttpMode::structured ? 0 : put_binary(attributes, headers_, request.headers);
+  if (mode_ != HttpMode::structured) put_binary(attributes, headers_, request.headers);
+  const HeaderRoom needed = room_for(request.headers);
   // Another receiver may take the body for the payload, whatever the content's type says.
-  const bool has_envelope = mode_ == HttpMode::structured || (omitted > 0 && to_waybill_);
+  const bool has_envelope = mode_ == HttpMode::structured || (to_waybill_ && !fits(needed, kRoomAtAnyServer));
   if (has_envelope) {
     request.body = to_cloudevent(event);
     request.headers.assign(1, kStructured);
   } else {
-    if (omitted > 0) request.headers.push_back("ce-waybillomitted: " + std::to_string(omitted));
+    if (!fits(needed, kRoomWorthTrying)) throw_too_large_for_headers(needed);
     put_payload(event.event_payload, sends_text_, request);
   }
   put_trace(attributes, event, request.headers);
@@ -156,23 +172,27 @@ Request RequestWriter::write_batch(const Event& first, std::span<const std::stri
 }
 
 void RequestWriter::finish(Request& request, const Event& event, std::string_view webhook_id, Timestamp now) const {
-  if (const std::string origin = origin_ ? origin_() : ""; !origin.empty())
-    request.headers.push_back(header("", kOriginHeader, origin));
-  if (!signer_.empty()) sign(request, webhook_id, now);
+  const std::string origin = origin_ ? origin_() : "";
+  if (!origin.empty()) request.headers.push_back(header("", kOriginHeader, origin));
+  if (!signer_.empty()) sign(request, webhook_id, origin, now);
   headers_.fill(event, request.headers);
   request.own_headers = headers_.size();
 }
 
-void RequestWriter::sign(Request& request, std::string_view webhook_id, Timestamp now) const {
+void RequestWriter::sign(Request& request, std::string_view webhook_id, std::string_view origin, Timestamp now) const {
   std::string id;
   percent_encode(webhook_id, kInHeader, id);
   // Full stops part what is signed.
   for (std::size_t at = id.find('.'); at != std::string::npos; at = id.find('.', at)) id.replace(at, 1, "%2E");
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
+  const std::string seconds = std::to_string(std::chrono::floor<std::chrono::seconds>(now.time_since_epoch()).count());
   request.headers.push_back("webhook-id: " + id);
-  request.headers.push_back("webhook-timestamp: " + std::to_string(seconds.count()));
+  request.headers.push_back("webhook-timestamp: " + seconds);
   const std::string_view body = request.body.empty() ? request.payload : request.body;
-  request.headers.push_back("webhook-signature: " + signer_.sign(id, seconds, body));
+  const std::string signatures = signer_.sign(signed_request(id, seconds, body));
+  request.headers.push_back("webhook-signature: " + signatures);
+  if (!origin.empty())
+    request.headers.push_back(std::string(kOriginSignatureHeader) + ": " +
+                              signer_.sign(signed_origin(origin, signatures)));
 }
 
 }  // namespace waybill::transports

@@ -62,7 +62,7 @@ class RequestWriter {
  private:
   /// The origin, the signature when there is one, and the route's own headers.
   void finish(Request& request, const Event& event, std::string_view webhook_id, Timestamp now) const;
-  void sign(Request& request, std::string_view webhook_id, Timestamp now) const;
+  void sign(Request& request, std::string_view webhook_id, std::string_view origin, Timestamp now) const;
 
   HttpMode mode_;
   std::string content_type_;  ///< empty: the event's

@@ -52,7 +52,7 @@ constexpr auto kTransportSetHeaders = std::to_array<ReservedHeaders>({
     {"connection keep-alive upgrade te expect ", "about the connection, which the transport keeps"},
     {"proxy-* ", "for a proxy, whose login stands in the option proxy"},
     {"idempotency-key ", "the event's number, by which a receiver knows a repetition"},
-    {"webhook-id webhook-timestamp webhook-signature ", "a part of the signature"},
+    {"webhook-id webhook-timestamp webhook-signature waybill-origin-signature ", "a part of the signature"},
     {"traceparent tracestate ", "the event's trace"},
     {"waybill-origin ", "the name of the store that sends"},
 });

@@ -10,6 +10,7 @@
 #include "waybill/detail/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
 #include "waybill/transports/detail/attribute_header.hpp"
 
 namespace waybill::webhook_request {
@@ -35,7 +36,9 @@ std::string nonempty_value_or(const StringMap& texts, const std::string& name, c
 
 std::string media_type(std::string_view content_type) { return detail::folded(detail::cut_word(content_type, ';')); }
 
-void verify(const StringMap& headers, std::string_view body, const ReceiveOptions& options) {
+/// Returns whether the request's origin is signed too. That it is not is no reason for a refusal: an event without an
+/// origin is a repeat of every event with its number.
+bool verify(const StringMap& headers, std::string_view body, std::string_view origin, const ReceiveOptions& options) {
   constexpr std::size_t kMostDigits = 12;
   const transports::WebhookVerifier verifier(options.secrets);
   const std::string id = nonempty_value_or(headers, "webhook-id");
@@ -43,7 +46,7 @@ void verify(const StringMap& headers, std::string_view body, const ReceiveOption
   const std::string signatures = nonempty_value_or(headers, "webhook-signature");
   if (id.empty() || timestamp.empty() || signatures.empty())
     throw RefusedRequest(Reason::not_signed, "the request lacks webhook-id, webhook-timestamp or webhook-signature");
-  if (!verifier.verifies(signatures, id, timestamp, body))
+  if (!verifier.verifies(signatures, transports::signed_request(id, timestamp, body)))
     throw RefusedRequest(Reason::bad_signature,
                          "no signature matches; check the secrets, and pass the body as it came");
   const auto seconds = timestamp.size() <= kMostDigits ? detail::parse_number<std::uint64_t>(timestamp) : std::nullopt;
@@ -51,6 +54,8 @@ void verify(const StringMap& headers, std::string_view body, const ReceiveOption
   if (!seconds || std::chrono::abs(now - Timestamp{std::chrono::seconds{*seconds}}) > options.tolerance)
     throw RefusedRequest(Reason::bad_time,
                          "webhook-timestamp is not within " + format_duration(options.tolerance) + " of the clock");
+  return verifier.verifies(nonempty_value_or(headers, detail::folded(transports::kOriginSignatureHeader)),
+                           transports::signed_origin(origin, signatures));
 }
 
 /// Builds an event from its CloudEvents attributes. The event number is the extension attribute `waybillno` if there is
@@ -77,22 +82,16 @@ WebhookEvent event_of(StringMap attributes, std::string content_type, std::strin
   return event;
 }
 
-std::string decoded_header(std::string_view header) {
-  std::optional<std::string> value = detail::attribute_of_header(header);
-  if (!value || !utf8_length(*value)) throw_malformed("a ce- header or webhook-id is not percent-encoded UTF-8");
-  return std::move(*value);
-}
-
 WebhookEvent parse_binary_mode_event(const StringMap& headers, std::string_view body, bool is_verified) {
   StringMap attributes;
   for (const auto& [name, value] : headers)
-    if (name.starts_with("ce-")) attributes[name.substr(3)] = decoded_header(value);
-  std::string type =
-      nonempty_value_or(headers, "content-type", nonempty_value_or(attributes, "datacontenttype", "application/json"));
+    if (name.starts_with("ce-")) attributes[name.substr(3)] = detail::attribute_of_header(value);
+  std::string type = nonempty_value_or(headers, "content-type", nonempty_value_or(attributes, "datacontenttype"));
+  if (type.empty()) type = json_fault(body) ? "application/octet-stream" : "application/json";
   WebhookEvent event = event_of(std::move(attributes), std::move(type), std::string(body));
   if (!is_verified) return event;
   // The signature does not cover ce-id, so a request that is sent again could carry any.
-  event.event_no = decoded_header(nonempty_value_or(headers, "webhook-id"));
+  event.event_no = detail::attribute_of_header(nonempty_value_or(headers, "webhook-id"));
   if (utf8_length(event.event_no) > kMaxEventNumberCharacters)
     throw_malformed("webhook-id is too long for an event number; a batch needs its own Content-Type");
   return event;
@@ -152,8 +151,12 @@ std::vector<WebhookEvent> receive(const std::map<std::string, std::string>& head
                                   const ReceiveOptions& options) {
   webhook_request::StringMap folded;
   for (const auto& [name, value] : headers) folded[detail::folded(name)] = detail::trim(value);
-  if (!options.unverified) webhook_request::verify(folded, body, options);
-  return webhook_request::parse_request_events(folded, body, !options.unverified);
+  const std::string origin = webhook_request::nonempty_value_or(folded, detail::folded(kOriginHeader));
+  const bool trusts_origin = options.unverified || webhook_request::verify(folded, body, origin, options);
+  std::vector<WebhookEvent> events = webhook_request::parse_request_events(folded, body, !options.unverified);
+  if (trusts_origin && is_origin(origin))
+    for (WebhookEvent& event : events) event.origin = origin;
+  return events;
 }
 
 }  // namespace waybill
