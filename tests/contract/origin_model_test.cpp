@@ -11,14 +11,15 @@
 namespace waybill::test {
 namespace {
 
-/// Senders 0 and 1 differ in their origin alone, 2 and 3 in their source, 4 and 5 in their time.
+/// Senders 0 and 1 differ in their origin alone, 2 and 3 in their source, 4 and 5 in their time. Senders 6 and 7
+/// are copies of 0: they have its origin, and other times.
 NewEvent sent_by(int sender, int number) {
   NewEvent event;
   event.event_no = "S" + std::to_string(number);
   event.aggregate_type = event.aggregate_id = event.event_type = event.event_payload = "1";
-  event.create_time = Timestamp{Duration{sender < 4 ? 0 : sender}};
+  event.create_time = Timestamp{Duration{1 + (sender < 4 ? 0 : sender)}};
   if (sender == 2 || sender == 3) event.event_source = std::to_string(sender);
-  mark_received(event, sender < 2 ? std::to_string(sender) : "");
+  mark_received(event, sender < 2 ? std::to_string(sender) : sender < 6 ? "" : "0");
   return event;
 }
 
@@ -31,7 +32,7 @@ TEST_CASE("events from several senders are stored once per sender and event numb
       std::vector<std::pair<int, int>> keys;
       std::vector<NewEvent> batch;
       for (int left = *rc::gen::inRange(1, 9); left > 0; --left) {
-        keys.push_back({*rc::gen::element(0, 1, 2, 3, 4, 5), *rc::gen::element(1, 2, 3)});
+        keys.push_back({*rc::gen::element(0, 1, 2, 3, 4, 5, 6, 7), *rc::gen::element(1, 2, 3)});
         batch.push_back(sent_by(keys.back().first, keys.back().second));
       }
       const auto results = store->append(batch);
@@ -56,7 +57,7 @@ class OvertakenStore final : public ForwardingRepository {
 };
 
 TEST_CASE("two senders that store the same event number at the same moment each get their event", "[once]") {
-  const int sender = GENERATE(0, 1, 2, 4);
+  const int sender = GENERATE(0, 1, 2, 4, 6);
   const auto store = receive_by_sender(std::make_unique<OvertakenStore>(make_memory_repository()));
   const auto results = store->append(std::vector{sent_by(sender, 1), sent_by(0, 1)});
   CHECK(results[0].status == (sender == 0 ? AppendStatus::duplicate : AppendStatus::inserted));

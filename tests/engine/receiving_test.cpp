@@ -68,6 +68,19 @@ TEST_CASE_METHOD(Receiving, "a renumbered event keeps its new number after the e
   CHECK(renumbered_as(receive(sent_by("south"))) == spare);
 }
 
+TEST_CASE_METHOD(Receiving, "a repetition is known although the table has rounded the event's time") {
+  const Timestamp second = std::chrono::floor<std::chrono::seconds>(kNow);
+  const auto status_at = [&](Timestamp time) {
+    NewEvent event = sent_by("north");
+    event.create_time = time;
+    return receive(event).status;
+  };
+  REQUIRE(status_at(second) == AppendStatus::inserted);
+  CHECK(status_at(second - 499'999us) == AppendStatus::duplicate);
+  CHECK(status_at(second + 999'999us) == AppendStatus::duplicate);
+  CHECK(status_at(second + 1s) == AppendStatus::inserted);
+}
+
 TEST_CASE_METHOD(Receiving, "a local event is stored unchanged when it shares a batch with a received event") {
   if (GENERATE(false, true)) receiver = receive_by_number(connect());
   NewEvent own = make_event("own");

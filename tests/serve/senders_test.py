@@ -99,6 +99,9 @@ class Senders(unittest.TestCase):
             # One event by two ways, and another one of a program that calls itself the same.
             (measured("W", source="/x"), "a", 201), (measured("W", source="/x"), "b", 200),
             (measured("W", 2, source="/x"), "c", 201),
+            # Three devices from one disk image, which has an origin.
+            (measured("K", 1), "a", 201), (measured("K", 2), "a", 201), (measured("K", 3, data=2), "a", 201),
+            (measured("K", 3), "a", 409),
             (measured("X"), "no name", 400),
         ]
         answers = [server.post(body, ONE, Waybill_Origin=origin) for body, origin, _ in steps]

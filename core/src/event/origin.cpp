@@ -6,10 +6,14 @@
 // A sender is known by the event's source and by its "origin", the name of the store that sent it first, which may be
 // unknown. A received event carries the origin in its remark (the "receipt", codec/envelope.hpp). An event without a
 // receipt is a local one, and keeps its number.
+//
+// Copies of one store, as on devices made from one disk image, share its origin. Their events are told apart by their
+// time, because a relay sends the same microsecond each time.
 
 #include "waybill/origin.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <unordered_map>
 #include <unordered_set>
 
@@ -28,13 +32,22 @@ bool has_non_default_source(const NewEvent& event) {
   return event.event_source != kDefault;
 }
 
-/// Returns whether `event` comes from the same sender as the stored `holder` of its number. If neither origins nor
-/// sources tell, the time does, because a relay sends the same microsecond each time.
+/// Returns whether the event has another time than the stored `holder`. The holder's last zeros may stand for digits
+/// that its column has rounded away.
+bool has_another_time(const NewEvent& holder, const NewEvent& event) {
+  if (!event.create_time) return false;
+  Duration unit{1};
+  while (unit < std::chrono::seconds{1} && holder.create_time->time_since_epoch() % (10 * unit) == Duration{0})
+    unit *= 10;
+  return std::chrono::abs(*event.create_time - *holder.create_time) >= unit;
+}
+
+/// Returns whether `event` comes from the same sender as the stored `holder` of its number.
 bool same_sender(const NewEvent& holder, const NewEvent& event) {
   if (holder.event_source != event.event_source) return false;
   const bool same_time = !event.create_time || holder.create_time == event.create_time;
   if (origin_of(holder).empty() || origin_of(event).empty()) return has_non_default_source(event) || same_time;
-  if (origin_of(holder) == origin_of(event)) return true;
+  if (origin_of(holder) == origin_of(event)) return !has_another_time(holder, event);
   // The event came by two paths.
   return has_non_default_source(event) && same_time && content_difference(holder, event).empty();
 }
@@ -48,14 +61,20 @@ std::string alternative_event_number(const NewEvent& event, std::string_view ori
   return truncate_with_hash_of(event.event_no, identity);
 }
 
-/// Drops the content type, which is JSON however it is spelled, and the subject unless `other` has one.
+/// Returns the number for an event whose spare number belongs to a copy of its sender's store.
+std::string number_for_copy(const NewEvent& event) {
+  return alternative_event_number(event, std::string{origin_of(event)} + '\0' + format_time(*event.create_time));
+}
+
+/// Drops the content type, which is JSON however it is spelled. Unless `other` has them, it also drops the originals of
+/// the subject and the aggregate, which are compared by their columns.
 std::optional<std::string> without_format_headers(const std::optional<std::string>& headers, std::string_view other) {
   auto members = headers ? stored_members(*headers) : std::nullopt;
   if (!members) return headers;
   const auto known = stored_members(other).value_or(std::vector<JsonMember>{});
   std::erase_if(*members, [&](const JsonMember& one) {
     if (one.key == "datacontenttype") return true;
-    return one.key == std::string{kPreservedAttributePrefix} + "subject" &&
+    return (one.key == "waybill:subject" || one.key == "waybill:aggregatetype" || one.key == "waybill:aggregateid") &&
            std::none_of(known.begin(), known.end(), [&](const JsonMember& has) { return has.key == one.key; });
   });
   return members->empty() ? std::nullopt : std::optional{object_of(*members)};
@@ -97,10 +116,15 @@ class EventNumberAssigner {
       }
     load_stored_events(store, numbers);
     numbers.clear();
-    // The event may have been received once already, before its store had an origin.
-    for (const NewEvent& event : events)
-      if (!origin_of(event).empty() && stored_events_by_number_.contains(event.event_no))
-        numbers.push_back(alternative_event_number(event, ""));
+    for (const NewEvent& event : events) {
+      if (origin_of(event).empty()) continue;
+      // The event may have been received once already, before its store had an origin.
+      const bool is_taken = stored_events_by_number_.contains(event.event_no);
+      if (is_taken) numbers.push_back(alternative_event_number(event, ""));
+      if (event.create_time &&
+          (is_taken || stored_events_by_number_.contains(alternative_event_number(event, origin_of(event)))))
+        numbers.push_back(number_for_copy(event));
+    }
     load_stored_events(store, numbers);
   }
 
@@ -136,11 +160,19 @@ class EventNumberAssigner {
     return found == stored_events_by_number_.end() ? nullptr : &found->second;
   }
 
-  /// Returns the event's spare number if that is already stored. Otherwise the event keeps its own number, unless
-  /// another sender holds it. It then gets a spare one: that from before its store had an origin, if that is stored.
+  /// Returns the event's spare number if it is already stored under that. Otherwise the event keeps its own number,
+  /// unless another sender holds it. It then gets a spare one: that from before its store had an origin, if that is
+  /// stored.
   [[nodiscard]] std::string number_for(const NewEvent& event) const {
     const NewEvent* holder = stored_event_with_number(event.event_no);
     std::string spare = alternative_event_number(event, origin_of(event));
+    if (!origin_of(event).empty() && event.create_time) {
+      const NewEvent* spare_holder = stored_event_with_number(spare);
+      std::string for_copy = number_for_copy(event);
+      if (stored_event_with_number(for_copy) != nullptr ||
+          (spare_holder != nullptr && has_another_time(*spare_holder, event)))
+        spare = std::move(for_copy);
+    }
     if (stored_event_with_number(spare) != nullptr) return spare;
     if (holder == nullptr || same_sender(*holder, event)) return event.event_no;
     std::string spare_without_origin = alternative_event_number(event, "");
@@ -168,7 +200,8 @@ class DedupBySenderRepository final : public ForwardingRepository {
       std::unordered_set<std::string_view> numbers;
       std::size_t count = 0;
       while (count < events.size() && numbers.insert(events[count].event_no).second) ++count;
-      // An event can lose its own number to another sender, and then its spare one to a repetition of itself.
+      // An event can lose its own number to another sender, its spare one to a copy of its sender, and the last one to
+      // a repetition of itself.
       for (AppendResult& result : renumber_and_append(events.first(count), 2)) results.push_back(std::move(result));
       events = events.subspan(count);
     }
