@@ -40,10 +40,9 @@ TEST_CASE("a relay whose reader dies says so and ends, and the next one delivers
   const Output second = read_output(site.drain("second"));
   CHECK(second.deliveries.size() == books.pending);
   CHECK(count_repeats(second.deliveries) == 0);
-  // Lost with its reader is what the pipe itself held and what was read of the last line; nothing can know that.
   std::set<std::string> seen = numbers_of(first.deliveries);
   seen.merge(numbers_of(second.deliveries));
-  CHECK(seen.size() + static_cast<std::size_t>(4096 / 600) + 1 >= kEvents);
+  CHECK(seen.size() == kEvents);
   CHECK(first.deliveries.size() + second.deliveries.size() <= kEvents + kBatch);
 }
 

@@ -188,5 +188,14 @@ TEST_CASE("exec: the URL says program, arguments and options") {
   CHECK_THROWS_WITH(registry.open("exec:true?timeot=1s"), Contains("timeout"));
 }
 
+TEST_CASE("exec: headers that fit neither the environment nor the format make the event dead") {
+  Event event = sample_event("E1", "1");
+  event.event_headers = R"({"claims":")" + std::string(70'000, 'q') + R"("})";
+  ExecOptions options = shell("grep -q claims");
+  CHECK(run(options, event).kind == Kind::delivered);
+  options.format = LineFormat::payload;
+  CHECK(run(options, event).kind == Kind::rejected);
+}
+
 }  // namespace
 }  // namespace waybill::test

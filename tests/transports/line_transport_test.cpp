@@ -2,9 +2,12 @@
 
 #include <fcntl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <thread>
@@ -27,10 +30,11 @@ constexpr int kPipeBytes = 4096;
 /// A pipe; SIGPIPE does not end the test.
 class Pipe {
  public:
-  enum class Size { usual, smallest };
+  enum class Size { usual, smallest, of_socket };
   explicit Pipe(Size size = Size::usual) {
     std::signal(SIGPIPE, SIG_IGN);
-    REQUIRE(::pipe2(fds_, O_CLOEXEC) == 0);
+    REQUIRE((size == Size::of_socket ? ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds_)
+                                     : ::pipe2(fds_, O_CLOEXEC)) == 0);
     if (size == Size::smallest) REQUIRE(::fcntl(fds_[1], F_SETPIPE_SZ, kPipeBytes) == kPipeBytes);
   }
   ~Pipe() {
@@ -53,6 +57,10 @@ class Pipe {
       text.append(buffer, static_cast<std::size_t>(count));
     }
     return text;
+  }
+
+  [[nodiscard]] std::future<std::string> read_meanwhile() const {
+    return std::async(std::launch::async, [this] { return read(); });
   }
 
  private:
@@ -110,16 +118,18 @@ TEST_CASE("each format is the codec's line") {
                                                                  {LineFormat::payload, to_payload_line(event)}};
   for (const auto& [format, line] : expected) {
     Pipe pipe;
+    auto received = pipe.read_meanwhile();
     const auto outcomes = line_transport(pipe.writer(), format)->deliver(std::vector{event}, kBudget);
     CHECK(outcomes.at(0).kind == Kind::delivered);
     pipe.close_writer();
-    CHECK(pipe.read() == line + "\n");
+    CHECK(received.get() == line + "\n");
   }
 }
 
 TEST_CASE("an event that is no JSON is rejected in every format and costs the others nothing") {
   for (const LineFormat format : {LineFormat::cloudevents, LineFormat::event, LineFormat::payload}) {
     Pipe pipe;
+    auto received = pipe.read_meanwhile();
     const std::vector<Event> events{sample_event("1", "A"), sample_event("2", "B", R"({"a":)"), sample_event("3", "C")};
     const auto outcomes = line_transport(pipe.writer(), format)->deliver(events, kBudget);
     CHECK(outcomes[0].kind == Kind::delivered);
@@ -127,8 +137,16 @@ TEST_CASE("an event that is no JSON is rejected in every format and costs the ot
     CHECK_THAT(outcomes[1].reason, Contains("event_payload"));
     CHECK(outcomes[2].kind == Kind::delivered);
     pipe.close_writer();
-    CHECK(lines_of(pipe.read()).size() == 2);
+    CHECK(lines_of(received.get()).size() == 2);
   }
+}
+
+TEST_CASE("a row whose text is not UTF-8 is rejected, and not sent with replacements") {
+  Pipe pipe;
+  std::vector<Event> events = sample_events(2);
+  events[0].topic = "a\xFF";
+  events[1].event_headers = "{\"a\":\"\xFF\"}";
+  CHECK(count_kind(line_transport(pipe.writer())->deliver(events, kBudget), Kind::rejected) == 2);
 }
 
 TEST_CASE("a reader that is gone makes the destination unavailable and the transport finished") {
@@ -156,24 +174,35 @@ TEST_CASE("an event that is no JSON is not judged before those in front of it ar
   CHECK(outcomes[1].kind == Kind::not_attempted);
 }
 
-TEST_CASE("a reader that goes in the middle: what it could read was delivered, the rest was not") {
-  Pipe pipe{Pipe::Size::smallest};
-  const auto events = sample_events(400);
-  const std::size_t line_bytes = to_json(events[0]).size() + 1;
+TEST_CASE("a reader that goes in the middle: the lines that it has read whole were delivered, and no other") {
+  using Size = Pipe::Size;
+  const Size size = GENERATE(Size::usual, Size::smallest, Size::of_socket);
+  Pipe pipe{size};
+  const auto events = sample_events(40);
   std::string received;
   std::thread reader{[&] {
-    received = pipe.read(100 * line_bytes);
+    received = pipe.read(10 * (to_json(events[0]).size() + 1) + 20);
     pipe.close_reader();
   }};
   const auto transport = line_transport(pipe.writer());
   const auto outcomes = transport->deliver(events, kBudget);
   reader.join();
   const std::size_t delivered = count_kind(outcomes, Kind::delivered);
-  CHECK(delivered >= lines_of(received).size() - 1);
-  // What the pipe itself held is lost with its reader; nothing can know that.
-  CHECK(delivered <= (received.size() + kPipeBytes) / (line_bytes - 4));
+  CHECK(lines_of(received).size() == 11);
+  CHECK((size == Size::of_socket ? delivered <= 10 : delivered == 10));
   CHECK(count_kind(outcomes, Kind::unavailable) == events.size() - delivered);
-  CHECK_FALSE(transport->finished().empty());
+  CHECK(transport->finished() == "the reader of standard output is gone");
+}
+
+TEST_CASE("the wait for an output ends when its reader has read all, or is gone") {
+  Pipe pipe;
+  REQUIRE(::write(pipe.writer(), "a\nb\n", 4) == 4);
+  const std::size_t bytes = GENERATE(2U, 4U);
+  const std::jthread reader{[&] {
+    (void)pipe.read(bytes);
+    pipe.close_reader();
+  }};
+  CHECK(wait_until_output_is_taken(pipe.writer(), kBudget) == (bytes == 4 ? 0 : EPIPE));
 }
 
 TEST_CASE("a full device is unavailable, not the end") {
@@ -223,7 +252,7 @@ TEST_CASE("a line torn by a full disk is completed before anything else is writt
   check_whole_lines(text);
   std::vector<std::string> numbers;
   for (const std::string& line : lines_of(text)) numbers.push_back(nlohmann::json::parse(line).at("event_no"));
-  CHECK(numbers == std::vector<std::string>{"E0", "E1", "E2", "other", "E2", "E3"});
+  CHECK(numbers == std::vector<std::string>{"E0", "E1", "E2", "other", "E3"});
 }
 
 TEST_CASE("an event is delivered only with the last byte of its line") {
@@ -240,24 +269,27 @@ TEST_CASE("an event is delivered only with the last byte of its line") {
   CHECK(count_kind(outcomes, Kind::delivered) == line_feeds);
 }
 
-TEST_CASE("a reader that stands still costs the budget, and the output stays whole afterwards") {
-  Pipe pipe{Pipe::Size::smallest};
+TEST_CASE("a reader that stands still costs the budget, and gets each line once when it goes on") {
+  Pipe pipe{GENERATE(Pipe::Size::usual, Pipe::Size::smallest, Pipe::Size::of_socket)};
   const auto transport = line_transport(pipe.writer());
-  const auto events = sample_events(40);
-  const auto outcomes = transport->deliver(events, std::chrono::milliseconds{20});
-  const std::size_t delivered = count_kind(outcomes, Kind::delivered);
-  CHECK(delivered == kPipeBytes / (to_json(events[0]).size() + 1));
-  CHECK(outcomes[delivered].kind == Kind::unavailable);
-  CHECK_THAT(outcomes[delivered].reason, Contains("too slow"));
+  auto events = sample_events(40);
+  std::string expected;
+  for (const Event& event : events) expected += event.event_no + ' ';
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const auto outcomes = transport->deliver(events, std::chrono::milliseconds{20});
+    CHECK(count_kind(outcomes, Kind::unavailable) == events.size());
+    CHECK_THAT(outcomes[0].reason, Contains("too slow"));
+    for (Event& event : events) ++event.version;
+  }
   CHECK(transport->finished().empty());
-  std::string received;
-  std::thread reader{[&] { received = pipe.read(); }};
-  CHECK(count_kind(transport->deliver(std::span{events}.subspan(delivered), kBudget), Kind::delivered) ==
-        events.size() - delivered);
+  auto received = pipe.read_meanwhile();
+  CHECK(count_kind(transport->deliver(events, kBudget), Kind::delivered) == events.size());
+  CHECK(count_kind(transport->deliver(std::span{events}.first(1), kBudget), Kind::delivered) == 1);
   pipe.close_writer();
-  reader.join();
-  check_whole_lines(received);
-  CHECK(lines_of(received).size() == events.size() + 1);  // the torn line's event twice
+  std::string numbers;
+  for (const std::string& line : lines_of(received.get()))
+    numbers += nlohmann::json::parse(line).at("event_no").get<std::string>() + ' ';
+  CHECK(numbers == expected + "E0 ");
 }
 
 TEST_CASE("lines of several workers never mix") {

@@ -157,9 +157,9 @@ TEST_CASE("a destination that stands still costs the batch's time and no more, a
     way.transport.reset();
     REQUIRE(outcomes.size() == events.size());
     CHECK(outcomes.back().kind != Kind::delivered);
-    // The budget has room for the start of three handlers, and the pipe for six lines.
+    // The budget has room for the start of three handlers.
     const auto is_delivered = [](const Outcome& one) { return one.kind == Kind::delivered; };
-    CHECK(std::count_if(outcomes.begin(), outcomes.end(), is_delivered) <= 6);
+    CHECK(std::count_if(outcomes.begin(), outcomes.end(), is_delivered) <= 3);
     for (const Outcome& outcome : outcomes) CHECK(outcome.kind != Kind::rejected);
   });
 }

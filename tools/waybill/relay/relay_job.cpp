@@ -142,9 +142,14 @@ int run_until_signal(RelayService& service, const RelayArguments& arguments, con
     if (arguments.drain && DrainProgress::can_be_shown(session, watched.options)) progress.emplace(service, session);
     const auto stop = [&] {
       extend_systemd_stop_timeout(arguments.service.shutdown_deadline);
+      if (arguments.on_stop) arguments.on_stop(arguments.service.shutdown_deadline);
       service.stop();
     };
-    daemon.run_until_signal([&] { report = service.run(); }, stop, [&] { service.stop_now(); });
+    const auto stop_now = [&] {
+      if (arguments.on_stop) arguments.on_stop(Duration{0});
+      service.stop_now();
+    };
+    daemon.run_until_signal([&] { report = service.run(); }, stop, stop_now);
   } catch (const std::exception& error) {
     if (!service.hangs()) throw;
     session.complain(arguments.verb, error.what());

@@ -6,10 +6,16 @@
 // `change_log` is set, and otherwise a broker. Most actions loop over store_sessions(), which has one Session for each
 // [[store]] of the configuration, or else just the command's own.
 
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <functional>
 #include <mutex>
 #include <nlohmann/json.hpp>
+#include <system_error>
 
 #include "config/arguments.hpp"
 #include "config/source_list.hpp"
@@ -22,6 +28,7 @@
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/redaction.hpp"
 #include "waybill/source_state.hpp"
+#include "waybill/transports/stdout.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -58,12 +65,29 @@ struct ConsumeArguments {
   }
 };
 
-void print_new_events(std::span<const Event> events) {
-  static std::mutex printing;  // Each source has a thread of its own.
-  const std::lock_guard lock(printing);
-  for (const Event& event : events) print_json_line(to_cloudevent(event));
-  finish_output();
-}
+/// Prints the events of --inbox. Thread-safe, since each source has a thread of its own.
+class EventPrinter {
+ public:
+  /// Returns only when the reader has the lines, because the inbox then records the events as passed on.
+  void print(std::span<const Event> events) {
+    const std::lock_guard lock(printing_);
+    for (const Event& event : events) print_json_line(to_cloudevent(event));
+    finish_output();
+    while (const int error = wait_until_output_is_taken(STDOUT_FILENO, std::chrono::milliseconds{500})) {
+      if (error != EAGAIN)
+        throw std::system_error(error, std::generic_category(), "could not write to standard output");
+      if (Clock::now() >= deadline_.load()) throw TransportError("the reader of standard output is too slow");
+    }
+  }
+
+  void stop_within(Duration time) { deadline_ = Clock::now() + time; }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  std::mutex printing_;
+  std::atomic<Clock::time_point> deadline_{Clock::time_point::max()};
+};
 
 /// Returns the sources of one store. The URL of the command line wins over those of the file.
 std::vector<ResolvedSource> sources_of(const ConsumeArguments& arguments, const Session& store) {
@@ -170,7 +194,11 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
 
 int consume(ConsumeArguments& arguments, Session& session) {
   if (!arguments.source_to_forget.empty()) return run_forget_source(arguments.source_to_forget, session);
-  if (!arguments.source.inbox.empty()) arguments.source.on_new = print_new_events;
+  if (!arguments.source.inbox.empty()) {
+    const auto printer = std::make_shared<EventPrinter>();
+    arguments.source.on_new = std::bind_front(&EventPrinter::print, printer);
+    arguments.relay.on_stop = std::bind_front(&EventPrinter::stop_within, printer);
+  }
   const bool reads = arguments.position_flag_count() == 0;
   const bool needs_store = reads || arguments.adopts_log || !session.common.listed.empty();
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.

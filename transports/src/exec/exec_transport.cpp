@@ -27,6 +27,11 @@ std::string said(const std::string& output) {
   return ": " + text.substr(first, text.find_last_not_of(' ') - first + 1);
 }
 
+/// Plain SQL can write more than a variable holds, and then no program would start.
+bool has_too_long_headers(const Event& event) {
+  return event.event_headers && event.event_headers->size() > Limits{}.max_headers_bytes;
+}
+
 class ExecTransport final : public transports::SerialTransport {
  public:
   explicit ExecTransport(ExecOptions options) : SerialTransport(options.time_limit), options_(std::move(options)) {
@@ -36,6 +41,10 @@ class ExecTransport final : public transports::SerialTransport {
  private:
   [[nodiscard]] Outcome deliver_one(const Event& event, Duration budget) override {
     try {
+      if (options_.format == LineFormat::payload && has_too_long_headers(event))
+        return Outcome::rejected(
+            "event_headers is too long for WAYBILL_EVENT_HEADERS; another format than payload "
+            "sends it on standard input");
       const std::optional<BinaryBody> binary = binary_body(event.event_payload);
       const bool as_bytes = binary && options_.format == LineFormat::payload;
       const std::string input = as_bytes ? binary->bytes : transports::encode_line(event, options_.format) + '\n';
@@ -51,9 +60,7 @@ class ExecTransport final : public transports::SerialTransport {
 
   [[nodiscard]] static std::vector<std::string> variables_of(const Event& event,
                                                              const std::optional<BinaryBody>& binary) {
-    // Plain SQL can write more than a variable holds, and then no program would start.
-    const bool has_headers = event.event_headers && event.event_headers->size() <= Limits{}.max_headers_bytes;
-    return {"WAYBILL_EVENT_HEADERS=" + (has_headers ? *event.event_headers : ""),
+    return {"WAYBILL_EVENT_HEADERS=" + (has_too_long_headers(event) ? "" : event.event_headers.value_or("")),
             "WAYBILL_EVENT_NO=" + event.event_no,
             "WAYBILL_EVENT_CONTENT_TYPE=" + (binary ? binary->content_type : "application/json"),
             "WAYBILL_EVENT_TYPE=" + event.event_type,
