@@ -20,8 +20,9 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "readme"))
 from addresses import reserve_port  # noqa: E402
 
 MIB = 1 << 20
-# These nearly fill the column's 64 KiB, and are more than the relay puts into a request's headers.
+# The first nearly fill the column's 64 KiB. The second nearly fill the room that binary mode counts on at any server.
 MOST_HEADERS = {f"h{index}": "x" * 80 for index in range(700)}
+MOST_HTTP_HEADERS = {f"h{index}": "x" * 100 for index in range(48)}
 # A framework may parse, re-encode or skip each of these.
 NOT_JSON = {"bytes": ("application/x-protobuf", bytes(range(256))),
             "text": ("text/plain; charset=iso-8859-1", b"\xe4\xf6\xfc"),
@@ -33,13 +34,13 @@ def json_of(size: int) -> bytes:
     return b'{"text":"' + b"x" * (size - 11) + b'"}'
 
 
-def line_of(number: str, body: bytes) -> str:
+def line_of(number: str, body: bytes, most_headers: dict[str, str]) -> str:
     if number in NOT_JSON:
         payload = {"waybill:datacontenttype": NOT_JSON[number][0], "data_base64": base64.b64encode(body).decode()}
     else:
         payload = json.loads(body)
     return json.dumps({"event_no": number, "aggregate_type": "ORDER", "aggregate_id": number, "event_type": "PAID",
-                       "event_headers": MOST_HEADERS if number == "largest" else {}, "event_payload": payload},
+                       "event_headers": most_headers if number == "largest" else {}, "event_payload": payload},
                       separators=(",", ":"))
 
 
@@ -48,7 +49,9 @@ class Outbox:
 
     def __init__(self, store: str, url: str, bodies: dict[str, bytes]) -> None:
         self.store, self.url, self.bodies = store, url, bodies
-        Path("events.ndjson").write_text("\n".join(line_of(*event) for event in bodies.items()), encoding="utf-8")
+        headers = MOST_HTTP_HEADERS if "mode=binary" in url else MOST_HEADERS
+        lines = (line_of(number, body, headers) for number, body in bodies.items())
+        Path("events.ndjson").write_text("\n".join(lines), encoding="utf-8")
         waybill("init", store)
         waybill("put", store, "events.ndjson")
 

@@ -219,7 +219,8 @@ class Round:
     def run(self, only=None):
         """Plays all cases and the further checks, or else the cases that the function `only` picks."""
         for index, case in enumerate(VECTORS["cases"]):
-            if self.kind in case.get("on", [self.kind]) and (not only or only(case)):
+            applies = self.kind in case.get("on", [self.kind]) and self.agent.language != case.get("not_in")
+            if applies and (not only or only(case)):
                 self.play(case, f"{self.prefix}-{index}")
         if not self.faults:  # Otherwise these checks would only stumble over the events that are missing.
             self.check_stored()

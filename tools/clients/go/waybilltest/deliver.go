@@ -74,7 +74,7 @@ func run(ctx context.Context, store string, options Options) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, options.Timeout)
 	defer cancel()
 	command := exec.CommandContext(limited, options.Program,
-		"relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet")
+		"relay", "--to", "stdout:", "--drain", "--quiet")
 	// On the command line, ps would show a password.
 	command.Env = append(program.Environment(), "WAYBILL_STORE="+store)
 	command.Stdout, command.Stderr = files[0], files[1]

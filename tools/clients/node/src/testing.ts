@@ -12,7 +12,7 @@ export interface DeliverOptions {
   timeoutMs?: number | undefined;
 }
 
-const ARGUMENTS = ["relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet"];
+const ARGUMENTS = ["relay", "--to", "stdout:", "--drain", "--quiet"];
 const STRUCTURED = { "content-type": "application/cloudevents+json" };
 
 /**

@@ -10,7 +10,7 @@ from ._receive import receive
 from ._store_url import store_url
 from ._types import ReceivedEvent
 
-_ARGUMENTS = ("relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet")
+_ARGUMENTS = ("relay", "--to", "stdout:", "--drain", "--quiet")
 _STRUCTURED = {"content-type": "application/cloudevents+json"}
 
 

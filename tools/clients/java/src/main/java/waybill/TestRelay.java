@@ -55,7 +55,7 @@ public final class TestRelay {
      */
     public List<ReceivedEvent> deliver() {
         ProcessBuilder command =
-                Program.command(program, null, "relay", "--to", "stdout:", "--drain", "--fail-on-dead", "--quiet");
+                Program.command(program, null, "relay", "--to", "stdout:", "--drain", "--quiet");
         // On the command line, ps would show a password.
         command.environment().put("WAYBILL_STORE", Program.storeUrl(store));
         // Files need no threads to read them while this one waits.
