@@ -30,6 +30,7 @@ class Relay:
         self.watchdog = threading.Timer(PATIENCE, self.process.kill)
         self.watchdog.start()
         self.events = []
+        self.reader = threading.Thread(target=self.read_rest)
 
     def read_until(self, condition):
         while not condition():
@@ -38,13 +39,17 @@ class Relay:
                 raise AssertionError(f"the relay has ended or stalled after {len(self.events)} events")
             self.events.append(json.loads(line))
 
+    def read_rest(self):
+        with self.process.stdout as rest:
+            self.events += [json.loads(line) for line in rest if line.endswith(b"\n")]
+
     def kill(self):
         """What it has written up to then has arrived."""
         self.watchdog.cancel()
         self.process.kill()
-        if not self.process.stdout.closed:
-            with self.process.stdout as rest:
-                self.events += [json.loads(line) for line in rest if line.endswith(b"\n")]
+        if self.reader.ident is None:
+            self.reader.start()
+        self.reader.join()
         self.process.wait()
 
     def unrecorded(self):
@@ -77,6 +82,7 @@ class Products(ShopCase):
             lives.append(relay)
         relay, seen = self.relay(shop), {event["id"] for life in lives for event in life.events}
         relay.read_until(lambda: len(seen.union(event["id"] for event in relay.events)) >= ROWS)
+        relay.reader.start()  # Repeats may follow, and are not settled before they are read.
         eventually(lambda: not shop.unfinished(), "the last settlement")
         relay.kill()
         return [*lives, relay]
