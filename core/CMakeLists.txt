@@ -18,7 +18,7 @@ waybill_sources_in(waybill_core src/relay age_limit batch_sender deliver_batch i
 waybill_sources_in(waybill_core src/runner connection_pool drain_coordinator heartbeat idle_workers relay_presence
   relay_runner runner shared_connections stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups
-  health holdups janitor late_cancel_detector losses manual_change route_commands search verdict late_retention
+  health holdups janitor late_cancel_detector losses manual_change replay route_commands search verdict late_retention
   subscription_deliveries handover)
 waybill_sources_in(waybill_core src/control known_sources operator_command_poller relay_conflicts relay_list
   route_history route_state source_notes standby)
@@ -44,7 +44,7 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   activity counts cures explain_event health holdups inspection
-  verdict losses manual_change delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
+  verdict losses manual_change replay delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
   relay_runner route_setup shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
   /cause failure_groups /search drain_coordinator heartbeat relay_presence /expiry json_note late_cancel_detector route_commands /error /lease change_log
   connection_pool late_retention subscription_deliveries handover age_limit)

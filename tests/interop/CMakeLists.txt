@@ -31,4 +31,14 @@ if(WAYBILL_WITH_ZMQ)
   add_test(NAME interop.zmq_python
     COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/zmq_interop_test.py $<TARGET_FILE:waybill_command>)
   set_tests_properties(interop.zmq_python PROPERTIES TIMEOUT 300)
+  set(fan_out_stores sqlite)
+  if(WAYBILL_WITH_MYSQL)
+    list(APPEND fan_out_stores mariadb)
+  endif()
+  foreach(store IN LISTS fan_out_stores)
+    add_test(NAME interop.zmq_fan_out.${store}
+      COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/zmq_fan_out_trial.py --store ${store} --seed 1)
+    set_tests_properties(interop.zmq_fan_out.${store} PROPERTIES
+      ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600 COST 40)
+  endforeach()
 endif()

@@ -44,6 +44,16 @@ TEST_CASE("init may be repeated and keeps the rows", "[schema]") {
   }
 }
 
+TEST_CASE("the first replay builds its index", "[schema]") {
+  for (const MysqlServer& server : mysql_servers()) {
+    INFO(server.name);
+    MysqlDatabase database(server);
+    CHECK_THROWS(database.run("DROP INDEX idx_published ON biz_outbox_event"));
+    (void)open_mysql(database.options())->published({});
+    CHECK_NOTHROW(database.run("DROP INDEX idx_published ON biz_outbox_event"));
+  }
+}
+
 TEST_CASE_METHOD(OnPrivateServers, "a new table has no hidden column, and doctor says how to drop that of an old one",
                  "[schema]") {
   CHECK_THAT(value("SELECT GROUP_CONCAT(extra) FROM information_schema.columns WHERE table_schema = DATABASE()"),

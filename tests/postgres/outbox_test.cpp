@@ -166,6 +166,16 @@ TEST_CASE_METHOD(PostgresDatabase, "waybill_append() finds duplicates and confli
   CHECK_THROWS_WITH(value("SELECT waybill_append('', 'ORDER', '1', 'PAID', '1')"), Catch::Contains("not be empty"));
 }
 
+TEST_CASE_METHOD(PostgresDatabase, "the first replay builds its index, also after a build that failed", "[outbox]") {
+  const std::string index = "indexrelid = to_regclass('idx_outbox_published')";
+  REQUIRE(value("SELECT COUNT(*) FROM pg_index WHERE " + index) == "0");
+  for (int round = 0; round < 2; ++round) {
+    (void)open_postgres(options())->published({});
+    CHECK(value("SELECT COUNT(*) FROM pg_index WHERE indisvalid AND " + index) == "1");
+    run("UPDATE pg_index SET indisvalid = false WHERE " + index);
+  }
+}
+
 TEST_CASE_METHOD(PostgresDatabase, "waybill_append() compares a due time, and tells of a cancelled event", "[outbox]") {
   const auto append = [&](const std::string& due) {
     return value("SELECT waybill_append('e1', 'ORDER', '1', 'DUE', '{}', next_retry_time => " + due + ")");

@@ -1,11 +1,14 @@
 // A relay stands by while a running one sends the same events to another destination.
 
+#include <map>
 #include <thread>
 
 #include "service/service_fixture.hpp"
 #include "support/temp_dir.hpp"
+#include "waybill/admin.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/detail/transport_store.hpp"
 #include "waybill/health.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/relay_runner.hpp"
@@ -33,7 +36,8 @@ class NamedReceiver final : public ITransport {
 class TwoDestinations : public ServiceFixture {
  protected:
   TwoDestinations() {
-    connectors.open_route = [this](const std::string& url, const OpenContext&) {
+    connectors.open_route = [this](const std::string& url, const OpenContext& context) {
+      if (const auto* given = context.open_store.target<detail::TransportStore>()) stores.insert_or_assign(url, *given);
       return std::make_unique<NamedReceiver>(url, delivered);
     };
   }
@@ -65,6 +69,8 @@ class TwoDestinations : public ServiceFixture {
   bool takes_over() {
     return eventually([&] { return log.count("takes over the route") == 1; });
   }
+
+  std::map<std::string, detail::TransportStore> stores;  ///< What the transport of each URL was given.
 };
 
 }  // namespace
@@ -117,6 +123,36 @@ TEST_CASE_METHOD(TwoDestinations, "routes with one name share the events, whatev
   const auto first = start("first", {{.url = "near:", .label = "billing"}});
   const auto second = start("second", {{.url = "far:", .label = "billing"}});
   CHECK_FALSE(listed_relays(*plain).at(1).routes.at(0).stands_by);
+}
+
+TEST_CASE_METHOD(TwoDestinations,
+                 "of two replicas of a ZeroMQ route one sends, and the other's transport knows which") {
+  const RouteOptions other{RoutePattern::parse("other.*"), "same:"};
+  const auto first = start("first", {other, {.url = "zmq+pub://a:1", .label = "local"}});
+  const auto second = start("second", {other, {.url = "zmq+pub://b:1", .label = "local"}});
+  pass(2s);
+  CHECK(share_of("zmq+pub://a:1") == 10);
+  CHECK(stores.at("zmq+pub://a:1").other_sender(*plain) == std::nullopt);
+  CHECK(stores.at("zmq+pub://b:1").other_sender(*plain) == "first/1");
+  CHECK(read_health(*plain, count_store(*plain)).problems.empty());
+
+  stop_and_wait(*first);
+  CHECK(share_of("zmq+pub://b:1") == 10);
+  CHECK(stores.at("zmq+pub://b:1").other_sender(*plain) == std::nullopt);
+}
+
+TEST_CASE_METHOD(TwoDestinations, "an event is not sent again if that would move it in a replay") {
+  const bool has_replay = GENERATE(true, false);
+  const char* const url = has_replay ? "zmq+pub://a:1" : "zmq+pub://a:1?replay=no";
+  const auto relay = start("first", url);
+  REQUIRE(share_of(url) == 10);
+  stop_and_wait(*relay);
+  ChangeRequest request;
+  request.again = true;
+  if (GENERATE(true, false)) request.numbers = {plain->query({}, {}).at(0).event_no};
+  const ChangeResult result = send_events(*plain, request);
+  CHECK((result.changed == 0) == has_replay);
+  CHECK(result.refused.empty() != has_replay);
 }
 
 TEST_CASE_METHOD(TwoDestinations, "of two relays that start at once, the one that is listed first takes the events") {

@@ -11,6 +11,7 @@ FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
                        "SELECT id FROM biz_outbox_event WHERE %s")
 TESTED_ELSEWHERE = {
     "has_queue_index": "tests/mysql/statements_test.cpp, tests/serve/fan_out_test.py",
+    "referring_keys": "tests/backends/foreign_key_test.cpp",
     "old_transactions": "tests/mysql/doctor_test.cpp",
     **dict.fromkeys(["lock_holders", "open_transactions", "stuck_commits"],
                     "tests/mysql/other_sessions_test.cpp, tests/postgres_operation/connecting_test.py"),
@@ -167,6 +168,8 @@ case("drop_order_in_use", lambda w: [], sqlite=[], after="CREATE INDEX idx_outbo
 case("counters_with_prefix", rows(lambda r: r.name == "b", lambda r: ("", r.value), "counter"), sqlite=["b"], columns=2)
 case("inbox_forget", rows(lambda r: r.consume_time < LATER, lambda r: r.event_no, "inbox", limit=2), [LATER, 2],
      shows="event_no")
+case("inbox_count", lambda w: [sum(r.consumer == "a" and r.event_no <= f"E{NOW}" for r in w.inbox)],
+     ["a", "E", f"E{NOW}"])
 case("counter", lambda w: [sum(r.value for r in w.counter if r.name == "b")], ["b"])
 case("set_counter", lambda w: [("b", 7)], sqlite=["b", 7], shows="name, value", columns=2)
 case("note", rows(lambda r: r.name == "a", lambda r: r.value, "note"), ["a"])

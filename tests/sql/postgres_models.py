@@ -15,7 +15,7 @@ FLOOR = {"floor": str(ONE)}
 # These ask for the server's locks and settings, which no world has.
 TESTED_ELSEWHERE |= dict.fromkeys(["wake_trigger", "take_wake_lock", "dumped_table",
                                    "referring_table", "check_writes", "check_snapshot", "check_bloat",
-                                   "check_sequence", "check_server"], "tests/postgres")
+                                   "check_sequence", "check_server", "has_unfinished_replay_index"], "tests/postgres")
 TESTED_ELSEWHERE |= dict.fromkeys(["role_name", "lacking_rights"], "tests/advice")
 TESTED_ELSEWHERE |= dict.fromkeys(["has_function", "has_index", "has_trigger", "free_index_name", "shape_columns",
                                    "shape_keys", "last_drawn_id", "raise_ids"], "own_tables_test.py")

@@ -51,7 +51,9 @@ if(WAYBILL_WITH_ZMQ)
     zmq_ack_test.cpp
     zmq_ack_wire_test.cpp
     zmq_fixture.cpp
+    zmq_follower_test.cpp
     zmq_guard_test.cpp
+    zmq_handover_test.cpp
     zmq_held_test.cpp
     zmq_pub_test.cpp
     zmq_slow_name_test.cpp
@@ -65,6 +67,10 @@ endif()
 if(TARGET waybill_service_link)
   target_sources(waybill_transports_tests PRIVATE service_link_test.cpp)
   target_link_libraries(waybill_transports_tests PRIVATE waybill_service_link)
+endif()
+
+if(WAYBILL_WITH_MQTT)
+  target_sources(waybill_transports_tests PRIVATE mqtt_numbering_test.cpp)
 endif()
 
 if(WAYBILL_WITH_REDIS)

@@ -1,4 +1,4 @@
-// Retries, cancels, sends and replays events that an operator has chosen by number or by a search. A "delivery" is one
+// Retries, cancels and sends events that an operator has chosen by number or by a search. A "delivery" is one
 // event on its way to one subscription, with a state of its own. ManualChange changes either events or the deliveries
 // of one subscription, and change_with_deliveries() combines both. A cancel is "too late" if a relay has already taken
 // the event without changing its row, as subscriptions and write-once relays do. That is reported as a refusal.
@@ -23,6 +23,8 @@ constexpr const char* kUnreadableRefusal =
     "it only keeps a message that gave no event; run `waybill consume URL --reread`, or cancel it";
 constexpr const char* kNoRecipientRefusal =
     "its route sends nothing, and no subscription that had it still wants it; `waybill replay` queues it for another";
+constexpr const char* kReplayedRefusal =
+    "zmq+pub has published it, and it would lose its place in the replay; use `waybill subscribe --rewind`";
 constexpr const char* kLateCancelReasonSuffix = " (too late: it may have arrived)";
 
 enum class ChangeKind { retry, cancel, send };
@@ -199,6 +201,7 @@ class ManualChange {
       return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " + status_in_words(*event) +
              (change_ == ChangeKind::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
+    if (is_in_replay(*event)) return kReplayedRefusal;
     if (is_handed_to_subscriptions(routes_, *event))
       return requeue_for_subscriptions({&*event, 1}).empty() ? kNoRecipientRefusal : "";
     // An event that is delivered meanwhile must not go out again.
@@ -220,6 +223,13 @@ class ManualChange {
     return bound;
   }
 
+  /// A replay reads the succeeded rows by the time of their claim. A resend would take the event out of it for a while,
+  /// and then put it behind the later events of its aggregate.
+  [[nodiscard]] bool is_in_replay(const Event& event) const {
+    const std::size_t place = first_match(routes_, event.publish_channel, event.topic);
+    return event.publish_status == Status::succeeded && place < routes_.size() && routes_[place].replays;
+  }
+
   /// Keeps in the filter only the events that must go to their route again. A pending event that is due is left out,
   /// since changing it would only restart its age.
   void keep_only_events_to_send(EventFilter& filter) {
@@ -230,6 +240,8 @@ class ManualChange {
     for (const Event& event : events)
       if (is_handed_to_subscriptions(routes_, event))
         handed_over.push_back(event);
+      else if (is_in_replay(event))
+        result_.refused.emplace_back(event.event_no, kReplayedRefusal);
       else if (event.publish_status != Status::pending || !is_due(event, now))
         filter.ids->push_back(event.id);
     const std::set<std::int64_t> queued = requeue_for_subscriptions(handed_over);
@@ -434,29 +446,6 @@ ChangeResult change_with_deliveries(IEventRepository& store, ChangeKind change, 
   return result;
 }
 
-std::size_t replay_matching_events(IEventRepository& store, const Subscription& subscription, Search search,
-                                   bool dry_run) {
-  const EventFilter& filter = search.filter;
-  if (!search.subscription.empty() || !filter.statuses.empty() || filter.dead || filter.due || filter.lease_expired ||
-      filter.min_retry_count)
-    search.set_subscription(store, subscription.name);
-  Subscriptions subscriptions{store};
-  if (!dry_run && search.tests.empty() && search.subscription.empty())
-    return subscriptions.replay(subscription.name, filter);
-  Page page{.limit = 200, .after_id = {}, .payloads = !subscription.wants.members.empty(), .max_bytes = 4U << 20U};
-  std::size_t count = 0;
-  do {
-    const FoundEvents found = find_events(store, search, page);
-    EventFilter chosen;
-    chosen.ids.emplace();
-    for (const Event& event : found.events)
-      if (subscription.wants.wants(event)) chosen.ids->push_back(event.id);
-    count += dry_run || chosen.ids->empty() ? chosen.ids->size() : subscriptions.replay(subscription.name, chosen);
-    page.after_id = found.next;
-  } while (page.after_id);
-  return count;
-}
-
 }  // namespace
 }  // namespace waybill::admin
 
@@ -481,18 +470,6 @@ ChangeResult send_events(IEventRepository& store, const ChangeRequest& request) 
     filter.statuses = {request.again ? Status::succeeded : Status::pending};
   admin::SubscriptionDeliveries access(store);
   return admin::ManualChange{access, admin::ChangeKind::send, narrowed}.run();
-}
-
-std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request) {
-  if (request.numbers.empty())
-    return admin::replay_matching_events(store, subscription, request.search, request.dry_run);
-  std::size_t count = 0;
-  for (Search search; const std::string& number : request.numbers) {
-    search.filter.event_no = number;
-    count += admin::replay_matching_events(store, subscription, search, request.dry_run);
-    if (request.progress && !request.dry_run) request.progress(count);
-  }
-  return count;
 }
 
 }  // namespace waybill

@@ -86,10 +86,18 @@ bool have_same_routes(const ListedRelay& one, const ListedRelay& other) {
 /// happens only beside a relay of a release that never stands by.
 std::string describe_diverging_routes(const ListedRelay& one, const ListedRelay& other) {
   for (const ListedRoute& ours : one.routes)
-    if (const ListedRoute* theirs = diverging_route(one, ours, other))
+    if (const ListedRoute* theirs = diverging_route(one, ours, other);
+        theirs != nullptr && !(ours.stands_by && is_replica_of(ours, *theirs)))
       return "the relay " + one.owner + (ours.stands_by ? " stands by for" : " splits events with") + " its route " +
              name_of(ours) + ": " + describe_holder(other, *theirs);
   return {};
+}
+
+/// Returns the owner under which the route's first worker claims. A relay with several workers numbers them.
+std::string claim_owner_of(const ListedRelay& relay, const ListedRoute& route) {
+  std::uint64_t worker = 0;
+  for (const ListedRoute* earlier = relay.routes.data(); earlier != &route; ++earlier) worker += earlier->workers;
+  return relay.workers() > 1 ? relay.owner + "/" + std::to_string(worker) : relay.owner;
 }
 
 }  // namespace
@@ -97,13 +105,35 @@ std::string describe_diverging_routes(const ListedRelay& one, const ListedRelay&
 std::string name_of(const ListedRoute& route) { return route.name.empty() ? route.pattern : route.name; }
 
 const ListedRoute* diverging_route(const ListedRelay& one, const ListedRoute& ours, const ListedRelay& other) {
-  if (have_same_routes(one, other)) return nullptr;
-  for (const ListedRoute& theirs : other.routes)
-    if (!theirs.stands_by && route_label_or_url(ours) != route_label_or_url(theirs) && types_overlap(ours, theirs) &&
-        patterns_overlap(ours, theirs) && !is_covered_by_earlier_route(one, ours, theirs) &&
-        !is_covered_by_earlier_route(other, theirs, ours))
+  const bool are_alike = have_same_routes(one, other);
+  for (const ListedRoute& theirs : other.routes) {
+    const bool is_one_destination = (are_alike || route_label_or_url(ours) == route_label_or_url(theirs)) &&
+                                    !(ours.has_one_sender && ours.pattern == theirs.pattern);
+    if (!theirs.stands_by && !is_one_destination && types_overlap(ours, theirs) && patterns_overlap(ours, theirs) &&
+        !is_covered_by_earlier_route(one, ours, theirs) && !is_covered_by_earlier_route(other, theirs, ours))
       return &theirs;
+  }
   return nullptr;
+}
+
+bool is_replica_of(const ListedRoute& ours, const ListedRoute& theirs) {
+  return ours.has_one_sender && ours.pattern == theirs.pattern && (ours.republishes || ours.name == theirs.name);
+}
+
+std::optional<std::string> other_sender(IEventRepository& store, const ListedRelay& own, std::size_t route) try {
+  std::optional<std::string> sender;
+  for (const ListedRelay& listed : listed_relays(store)) {
+    if (listed.partition_owner != own.partition_owner) {
+      const ListedRoute* theirs = listed.running ? diverging_route(own, own.routes[route], listed) : nullptr;
+      if (theirs != nullptr) return claim_owner_of(listed, *theirs);
+    } else if (route < listed.routes.size() && listed.routes[route].stands_by) {
+      sender.emplace();
+    }
+  }
+  return sender;
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::denied) throw;
+  return std::nullopt;  // A relay that may not read the list never stands by.
 }
 
 std::string describe_holder(const ListedRelay& holder, const ListedRoute& route) {

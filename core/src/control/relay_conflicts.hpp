@@ -2,6 +2,7 @@
 // The comparisons of two listed relays that only a relay itself needs. Those for the views are declared in
 // waybill/detail/relay_list.hpp.
 
+#include <optional>
 #include <string>
 
 #include "waybill/detail/relay_list.hpp"
@@ -17,6 +18,12 @@ inline constexpr const char* kCureForOrder = "`waybill rules order=aggregate` ma
 /// destination. Returns nullptr if there is none. `ours` must be an element of `one.routes`.
 [[nodiscard]] const ListedRoute* diverging_route(const ListedRelay& one, const ListedRoute& ours,
                                                  const ListedRelay& other);
+/// Returns whether `ours` is where it should be when it stands by for `theirs`, as the same ZeroMQ route of a second
+/// replica is.
+[[nodiscard]] bool is_replica_of(const ListedRoute& ours, const ListedRoute& theirs);
+/// Reads the list of relays for TransportStore::other_sender.
+[[nodiscard]] std::optional<std::string> other_sender(IEventRepository& store, const ListedRelay& own,
+                                                      std::size_t route);
 /// Returns the route's name, or its pattern if a program has given it no name.
 [[nodiscard]] std::string name_of(const ListedRoute& route);
 /// Says that this relay has the events, for a route that diverging_route() has found.

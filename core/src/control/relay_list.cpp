@@ -118,6 +118,8 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
   for (const nlohmann::json& route : member_at(entry, "routes")) {
     relay.routes.push_back({text_at(route, "route"), text_at(route, "pattern"), count_at(route, "workers")});
     relay.routes.back().stands_by = route.contains("stands_by");
+    relay.routes.back().has_one_sender = route.contains("one_sender");
+    relay.routes.back().republishes = route.contains("republishes");
     for (const nlohmann::json& type : member_at(route, "types"))
       if (type.is_string()) relay.routes.back().event_types.insert(type.get<std::string>());
   }
@@ -164,6 +166,8 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
                                   {"pattern", route.pattern},
                                   {"workers", route.workers},
                                   {"stands_by", true, route.stands_by},
+                                  {"one_sender", true, route.has_one_sender},
+                                  {"republishes", true, route.republishes},
                                   {"types", route.event_types, !route.event_types.empty()}});
   for (const ListedSource& source : relay.sources)
     push_object(entry["sources"], {{"source", source.name},

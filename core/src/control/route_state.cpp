@@ -11,6 +11,7 @@
 #include "flow/flow_constants.hpp"
 #include "flow/noted_failing.hpp"
 #include "store/json_note.hpp"
+#include "url/scheme_traits.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/redaction.hpp"
@@ -46,6 +47,7 @@ RouteState parse_route_state(const nlohmann::json& entry) {
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
   route.rate = text_at(entry, "rate");
   route.is_subscriptions_route = entry.contains("hands_over") || route.target() == kHandoverUrl;
+  route.replays = entry.contains("replays");
   return route;
 }
 
@@ -86,6 +88,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"rate", route.rate, !route.rate.empty()},
        {"expired", expired, expired > 0},
        {"hands_over", true, route.is_subscriptions_route},
+       {"replays", true, route.replays},
        {"error_time", state.last_error_time, state.last_error_time.has_value()},
        {"down_since", state.down_since, state.down_since.has_value()},
        {"failing_since", state.failing_since, state.failing_since.has_value()},
@@ -150,7 +153,8 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
                       dead_head,
                       route.policy.rate,
                       0,
-                      route.url == kHandoverUrl});
+                      route.url == kHandoverUrl,
+                      replays_from_store(route.url)});
   return states;
 }
 

@@ -37,7 +37,9 @@ ListedRelay Standby::decide(ListedRelay own, const std::vector<ListedRelay>& lis
           other.id == own.id || other.is_dead ? nullptr : diverging_route(own, own.routes[at], other);
       if (theirs == nullptr) continue;
       renewed = std::max(renewed.value_or(other.seen), other.seen);
-      if (other.running && watch.holder.empty()) watch.holder = describe_holder(other, *theirs);
+      if (!other.running || !watch.holder.empty()) continue;
+      watch.holder = describe_holder(other, *theirs);
+      watch.is_replica = is_replica_of(own.routes[at], *theirs);
     }
     if (has_looked_away || !watch.holder.empty()) watch.held_at = now;
     if (has_looked_away || (renewed && *renewed != watch.renewed)) watch.renewal_seen_at = now;
@@ -55,7 +57,9 @@ void Standby::apply(const ListedRelay& decided) {
     const ListedRoute& route = decided.routes[at];
     if (route.stands_by == routes_.gates[at]->stands_by()) continue;
     routes_.gates[at]->set_standing_by(route.stands_by);
-    if (route.stands_by)
+    if (route.stands_by && watches_[at].is_replica)
+      log_(LogLevel::info, "follows on the route " + name_of(route) + ": " + watches_[at].holder);
+    else if (route.stands_by)
       log_(LogLevel::warning,
            "stands by for the route " + name_of(route) + ": " + watches_[at].holder + " -> " + kCureForDivergingRoutes);
     else

@@ -46,9 +46,10 @@ class Standby {
  private:
   /// What this relay has seen of the holders of one route. The durations are steady times.
   struct Watch {
-    std::string holder{};  ///< It describes the holder that runs, and is empty if none does.
-    Duration held_at{};    ///< A holder was last known to run then.
-    Timestamp renewed{};   ///< The latest renewal of a holder's entry.
+    std::string holder{};    ///< It describes the holder that runs, and is empty if none does.
+    bool is_replica{false};  ///< See is_replica_of().
+    Duration held_at{};      ///< A holder was last known to run then.
+    Timestamp renewed{};     ///< The latest renewal of a holder's entry.
     Duration renewal_seen_at{};
   };
 

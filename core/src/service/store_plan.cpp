@@ -6,9 +6,10 @@
 
 #include <algorithm>
 
+#include "control/relay_conflicts.hpp"
 #include "rules/ruled_options.hpp"
-#include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"
+#include "url/scheme_traits.hpp"
 #include "waybill/detail/removal_rules.hpp"
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/rule_values.hpp"
@@ -170,11 +171,14 @@ WriteOnceOptions StorePlan::write_once_options() const {
 
 // Returns the routes for one worker. It needs all of them to tell which events are its own, since an event goes to the
 // first route that matches. But only the route at the index `only` gets a transport.
-std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<WriteOnce>& write_once) const {
+std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<WriteOnce>& write_once,
+                                          const ListedRelay* listed) const {
   OpenContext context = transport_context();
-  if (write_once)
-    context.open_store = detail::TransportStore{
-        [mode = *write_once, store = served.store] { return mode.wrap(store.connect()); }, transport_store.shared};
+  detail::TransportStore store = transport_store;
+  if (write_once) store.connect = [mode = *write_once, own = served.store] { return mode.wrap(own.connect()); };
+  if (listed != nullptr)
+    store.other_sender = [own = *listed, only](IEventRepository& open) { return other_sender(open, own, only); };
+  context.open_store = std::move(store);
   std::vector<Route> routes;
   for (const RouteOptions& given : served.routes) {
     if (!context.routes.empty()) context.routes.back().take = false;  // An earlier route takes those events.

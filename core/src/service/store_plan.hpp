@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "service/shared_destination.hpp"
+#include "waybill/detail/relay_list.hpp"
 #include "waybill/detail/transport_store.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/write_once.hpp"
@@ -45,8 +46,10 @@ struct StorePlan {
   [[nodiscard]] std::unique_ptr<ITransport> decorate_transport(const std::string& name,
                                                                std::unique_ptr<ITransport> inner) const;
   /// Serves as RelayRunner::OpenRoutes.
-  /// Transports that read the store do so through `write_once`, if it is given.
-  [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {}) const;
+  /// Transports that read the store do so through `write_once`, if it is given. With the relay's entry, they can ask
+  /// whether it stands by.
+  [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {},
+                                               const ListedRelay* listed = nullptr) const;
   /// Returns the options for WriteOnce. The caller must still set `owner`.
   [[nodiscard]] WriteOnceOptions write_once_options() const;
 };

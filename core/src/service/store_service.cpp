@@ -16,6 +16,7 @@
 #include "relay/age_limit.hpp"
 #include "relay/running.hpp"
 #include "service/address_check.hpp"
+#include "url/scheme_traits.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/store_services.hpp"
@@ -42,8 +43,9 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool i
   relay.ordering = plan.options.ordering;
   relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
   for (const RouteOptions& route : plan.served.routes)
-    relay.routes.push_back(
-        {route.name(), route.pattern.to_string(), plan.worker_counts[relay.routes.size()], route.event_types});
+    relay.routes.push_back({route.name(), route.pattern.to_string(), plan.worker_counts[relay.routes.size()],
+                            route.event_types, false, traits_of_scheme(route.url).has_one_sender,
+                            replays_from_store(route.url)});
   return relay;
 }
 
@@ -175,8 +177,8 @@ std::unique_ptr<Runner> StoreService::open_runner() {
                                                                           : std::move(store));
   };
   auto runner = std::make_unique<Runner>(
-      connect, [this](std::size_t only) { return plan_.open_routes(only, write_once_); }, std::move(options), sampler_,
-      plan_.log);
+      connect, [this](std::size_t only) { return plan_.open_routes(only, write_once_, &relay_list_entry_); },
+      std::move(options), sampler_, plan_.log);
   runner->open();
   return runner;
 }

@@ -22,8 +22,8 @@ constexpr const char* kSubscribeExamples =
     R"(Prints each event as one line of CloudEvents 1.0 JSON. After an outage it reconnects, and fetches missed events
 from a second socket of the publisher, the replay socket. Events that can't be fetched are reported on standard error.
 
---state FILE records the position once a batch of lines has been read, so that a restart continues there; after a kill the
-last lines may be printed again. Without a recorded position, --from says where to begin.
+--state FILE records the position once a batch of lines has been read, so that a restart continues there; after a kill
+the last lines may be printed again. Without a recorded position, --from says where to begin.
 
 Options of the URL: curve_key_file=FILE (own secret key), server_key=KEY or FILE (the publisher's public key),
 insecure=yes (allow unencrypted TCP to another machine), hwm=N (the most messages queued), replay=HOST:PORT or /PATH (if

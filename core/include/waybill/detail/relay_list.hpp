@@ -18,7 +18,9 @@ struct ListedRoute {
   std::string pattern;
   std::uint64_t workers{0};
   std::set<std::string> event_types{};  ///< See RouteOptions::event_types.
-  bool stands_by{false};  ///< The relay takes none of its events, because another one sends them elsewhere.
+  bool stands_by{false};       ///< The relay takes none of its events, because another one sends them elsewhere.
+  bool has_one_sender{false};  ///< Its subscribers connect to one relay, so it shares its events with no other route.
+  bool republishes{false};     ///< While it stands by, it publishes what the other relay has delivered.
 };
 
 /// The state of a source as its service last recorded it, a few seconds ago at most. See SourceStatus.

@@ -36,6 +36,7 @@ struct RouteState {
   /// So many events have expired by its max_age. save_routes() takes the number to add to the saved one.
   std::uint64_t expired{0};
   bool is_subscriptions_route{false};  ///< Its URL is kHandoverUrl, which a label would hide.
+  bool replays{false};  ///< Subscribers get its delivered events from the store, in the order of their delivery.
 
   /// Returns the route's label, or else its URL without secrets.
   [[nodiscard]] std::string target() const;

@@ -5,7 +5,10 @@
 // Waybill's own transports therefore stand in this table, and any other scheme gets the defaults.
 
 #include <array>
+#include <string>
 #include <string_view>
+
+#include "waybill/url.hpp"
 
 namespace waybill {
 
@@ -22,20 +25,30 @@ struct SchemeTraits {
   /// One worker reads the store while another waits for the receipts. A program or a handler may not expect two calls
   /// at once, so this is not the default.
   bool gains_from_second_worker{false};
+  /// Subscribers connect to the relay. If two relays shared the events, each one's subscribers would get only a part.
+  bool has_one_sender{false};
 };
 
 [[nodiscard]] inline SchemeTraits traits_of_scheme(std::string_view url) {
   constexpr auto kKnown = std::to_array<SchemeTraits>({
       {.prefix = "stdout:", .is_shared_by_stores = true},
       {.prefix = "exec:", .is_shared_by_stores = true},
-      {.prefix = "zmq+pub", .is_shared_by_stores = true, .requires_single_store = true},
-      {.prefix = "zmq+", .is_shared_by_stores = true},
+      {.prefix = "zmq+pub", .is_shared_by_stores = true, .requires_single_store = true, .has_one_sender = true},
+      {.prefix = "zmq+", .is_shared_by_stores = true, .has_one_sender = true},
       {.prefix = "service:", .limits_own_concurrency = true},
       {.prefix = "kafka:", .gains_from_second_worker = true},
   });
   for (const SchemeTraits& one : kKnown)
     if (url.starts_with(one.prefix)) return one;
   return {};
+}
+
+/// Returns whether the route's subscribers get the events that they have missed from the store.
+[[nodiscard]] inline bool replays_from_store(std::string_view url) {
+  if (!url.starts_with("zmq+pub")) return false;
+  const Url parsed = Url::parse(url);
+  const std::string* replay = parsed.option("replay");
+  return replay == nullptr || *replay != "no";
 }
 
 }  // namespace waybill
