@@ -97,6 +97,7 @@ void consume(StoreFile& file) {
   SqliteInbox inbox(database.getHandle(), file.clock);
   database.exec("BEGIN");
   (void)inbox.consume_once("stock", "E1");
+  (void)inbox.consume_once("stock", {"E1", "eu"});
   database.exec("COMMIT");
   (void)inbox.forget(file.clock->now(), 1);
 }

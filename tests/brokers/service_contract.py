@@ -2,6 +2,7 @@
 
 import json
 import os
+import select
 import signal
 import socket
 import subprocess
@@ -106,6 +107,16 @@ class ServiceContract:
         self.stage.start("cat", stdin=consumer.stdout, stdout=subprocess.DEVNULL)
         self.stage.wait(lambda: self.stage.get("/readyz")[0] == 200)
         self.assertEqual(stop(consumer), 0)
+
+    def test_consume_with_inbox_records_no_event_whose_line_was_still_in_the_pipe_when_its_reader_ended(self):
+        self.peer.add_group(self.topic, ack_wait=0.2)
+        consumer = self.start_printing()
+        self.write_numbers([7])
+        self.stage.wait(lambda: select.select([consumer.stdout], [], [], 0)[0])
+        consumer.stdout.close()
+        self.assertEqual(consumer.wait(PATIENCE), 1)
+        again = self.consume(self.stage, "--inbox", "test", "--count", "1", accept="any")
+        self.assertEqual(json.loads(again.stdout)["data"], 7)
 
     def test_consume_with_inbox_exits_when_stdout_is_closed_and_the_next_run_gets_the_message(self):
         self.peer.add_group(self.topic, ack_wait=0.2)

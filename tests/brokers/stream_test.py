@@ -83,9 +83,8 @@ class Zmq(StreamCase):
         """The URL must say whose acknowledgement counts."""
         self.arrives(self.subscriber_joins("zmq+ack", "?required=billing", "--name", "billing"))
 
-    def test_a_late_subscriber_of_zmq_pub_gets_the_stream_from_then_on(self):
-        """Without the option replay, it can't get what was published before."""
-        self.arrives(self.subscriber_joins("zmq+pub"), misses_the_start=True)
+    def test_a_late_subscriber_of_zmq_pub_gets_the_whole_stream(self):
+        self.arrives(self.subscriber_joins("zmq+pub", "", "--from", "start"))
 
 
 if __name__ == "__main__":

@@ -77,8 +77,8 @@ class Site:
         program.process.send_signal(signal.SIGCONT)
 
     def disturb(self):
-        program = self.chance.choice(self.relays + self.subscribers)
-        deed = self.chance.choice(["kill", "stop", "pause", "signals", "resend"])
+        program = self.chance.choice(2 * self.relays + self.subscribers)
+        deed = self.chance.choice(["kill", "kill", "stop", "pause", "signals", "resend"])
         say(f"{deed} {program.name} at event {self.written}")
         self.write(self.chance.choice([1, 20, 30 * HIGH_WATER]))
         if deed in ("kill", "stop"):
@@ -140,6 +140,6 @@ def play(stack, folder, options):
 parser = argparse.ArgumentParser(prog="tools/trial fan-out", description=__doc__)
 parser.add_argument("--store", choices=["sqlite", "mariadb", "mysql9", "postgres"], default="sqlite")
 parser.add_argument("--rounds", type=int, default=25)
-parser.add_argument("--freeze", action="store_true", help="also freeze the leader until the other relay takes over")
+parser.add_argument("--freeze", action="store_true", help="on a server: freeze the leader until the other takes over")
 parser.add_argument("--seed", type=int, default=random.randrange(2**32))
 sys.exit(run_trial(play, parser.parse_args()))

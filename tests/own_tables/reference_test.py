@@ -253,7 +253,7 @@ class AsTheyAre(OnReference):
         event = json.dumps({"event_no": "put", "aggregate_type": "O", "aggregate_id": "1", "event_type": "T",
                             "event_payload": {}})
         self.assertIn("convert=true", self.waybill("put", stdin=event, status=1).stderr)
-        replay = f"zmq+pub+ipc://{self.folder}/pub?replay={self.folder}/replay"
+        replay = f"zmq+pub+ipc://{self.folder}/pub"
         self.assertIn("can't be replayed", self.waybill("relay", "--to", replay, "--drain", status=None).stderr)
         self.sql(insert(self.table, 1))
         self.waybill("init", query="convert=true")

@@ -288,7 +288,7 @@ class ZeromqReceiver(FileReceiver):
         super().__init__(trial, name, "zeromq.ndjson")
         address = f"{scheme}+ipc://{trial.folder}/events"
         if scheme == "zmq+pub":
-            query, words = f"replay={trial.folder}/replay&heartbeat=300ms", ["--from", "start", "--state", "position"]
+            query, words = "heartbeat=300ms", ["--from", "start", "--state", "position"]
         else:
             query, words = f"required=reader&resend={trial.options.lease * 1000:.0f}ms", ["--name", "reader"]
         self.url, self.allowed = f"{address}?{query}", "stdout:"

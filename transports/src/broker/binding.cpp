@@ -23,6 +23,7 @@
 #include "waybill/detail/table_mapping.hpp"
 #include "waybill/json.hpp"
 #include "waybill/transports/broker.hpp"
+#include "waybill/transports/detail/attribute_header.hpp"
 #include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::brokers {
@@ -272,7 +273,7 @@ std::optional<NewEvent> binary_event(const Binding& binding, const Message& mess
   for (const auto& [header, value] : message.headers) {
     if (same_header_name(header, binding.content_type)) continue;
     if (std::string name = attribute_named_by(binding, header); !name.empty())
-      attributes.emplace_back(std::move(name), binding.percent_encoded ? percent_decode(value).value_or(value) : value);
+      attributes.emplace_back(std::move(name), binding.percent_encoded ? detail::attribute_of_header(value) : value);
   }
   if (has_header_prefix(type, "application/cloudevents") || header_named(attributes, "specversion") == attributes.end())
     return std::nullopt;

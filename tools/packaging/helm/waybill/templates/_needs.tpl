@@ -46,7 +46,7 @@ No message quotes a URL, since a URL may hold a secret.
   {{- end }}
 
   {{- if regexMatch `(?i)["=]zmq\+` (toJson $file) }}
-    {{- $_ := set $needs "alone" "each relay's ZeroMQ subscribers would miss the events of the others" }}
+    {{- $_ := set $needs "alone" "a ZeroMQ subscriber must reach both sockets of one relay" }}
   {{- end }}
   {{- if and $needs.alone (gt (int .Values.replicas) 1) }}
     {{- fail (print "replicas must be 0 or 1: " $needs.alone) }}
