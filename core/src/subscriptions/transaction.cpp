@@ -72,6 +72,7 @@ const SubscriptionProgress* Transaction::progress(Id subscription) {
 
 void Transaction::load_progress(Ids subscriptions) {
   std::erase_if(subscriptions, [&](Id id) { return !progresses.try_emplace(id).second; });
+  if (subscriptions.empty()) return;
   for (const auto& [id, text] : tables.states(subscriptions)) progresses[id] = SubscriptionProgress::parse(text);
 }
 
