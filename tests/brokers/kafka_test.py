@@ -98,7 +98,8 @@ class Kafka(Contract, Grouped, Partitioned, SourceContract, KafkaSource, KafkaLo
             store.execute("UPDATE biz_outbox_event SET event_payload = json_quote('' || event_payload)")
         self.finish(self.relay(mode="debezium", key='"{aggregate_id}"'))
         self.assertEqual([(each.native["key"], each.headers, each.body) for each in self.peer.read(self.topic)],
-                         [(b'"1"', {"id": "E1", "tenant": "eu"}, rb'"[\"x\"]"')])
+                         [(b'"1"', {"id": "E1", "tenant": "eu", "waybillheaders": '{"id": "no", "tenant": "eu"}'},
+                           rb'"[\"x\"]"')])
 
     def test_a_batch_above_the_topics_size_limit_makes_no_event_dead(self):
         self.topic = "narrow"

@@ -150,7 +150,8 @@ def source_story(story, _):
         story.expect_of_each("only a consumer runs", ["RelayMissing"], port, {**well, PENDING: 1})
 
         story.start("relay", "--to", "stdout:", "--write-once=false", store="sqlite:events.db?profile=device")
-        story.expect_of_each("an unlisted relay runs", [], port, {**well, PENDING: 0, "waybill_backlog_events": 0})
+        story.expect_of_each("a device's relay runs", [], port,
+                             {**well, "waybill_relays_running": 1, PENDING: 0, "waybill_backlog_events": 0})
         consumer.kill()
         story.expect("the consumer was killed", ["SourceDown"], [story.page(story.serve, {"waybill_source_up": 0})])
     finally:

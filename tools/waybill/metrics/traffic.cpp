@@ -40,11 +40,11 @@ Traffic::Traffic(LogSink log)
     : responses_by_status_({"waybill_http_requests_total",
                             "This many requests were answered with an HTTP status of this class, such as 2xx.", "code",
                             kHttpStatusClasses}),
-      events_by_result_(
-          {"waybill_events_taken_total",
-           "This many events came in over HTTP, by result: inserted, duplicate, or conflict (a stored event has "
-           "the same event_no but other content).",
-           "result", kAppendResultLabels}),
+      events_by_result_({"waybill_events_taken_total",
+                         "This many events came in over HTTP, by result: inserted, duplicate, cancelled (a duplicate "
+                         "of a cancelled event), or conflict (a stored event has "
+                         "the same event_no but other content).",
+                         "result", kAppendResultLabels}),
       log_(std::move(log)) {}
 
 void Traffic::answered(unsigned status) noexcept { responses_by_status_.add(std::clamp(status / 100, 1U, 5U) - 1); }
