@@ -139,7 +139,7 @@ class PythonSubscriber(unittest.TestCase):
         self.publish(100)
         self.check_all_arrive()
         self.kill(subscriber)
-        self.state.executescript("DELETE FROM seen")  # Only the saved place can now prevent repetitions.
+        self.state.executescript("DELETE FROM handled")  # Only the saved place can now prevent repetitions.
         self.publish(100)
         self.kill(relay)
         self.relay()  # The new epoch has no event, so its heartbeats have no position.
