@@ -1,20 +1,42 @@
 // A relay that stands by publishes what the leading one has delivered, and publishes nothing of its own meanwhile.
 
+#include <atomic>
 #include <mutex>
 
 #include "support/store_calls.hpp"
 #include "transports/zmq_fixture.hpp"
 #include "waybill/detail/transport_store.hpp"
+#include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test::zmq_follower {
 
 using namespace std::chrono_literals;
 
+/// Reports events as a write-once store does while only a delivery record says that they are delivered.
+class WithRecord final : public ForwardingRepository {
+ public:
+  WithRecord(std::unique_ptr<IEventRepository> inner, const std::atomic<bool>& is_unwritten, Position first)
+      : ForwardingRepository(std::move(inner)), is_unwritten_(is_unwritten), first_(first) {}
+
+  PublishedPage published(const PublishedRequest& request) override {
+    const bool is_unwritten = is_unwritten_;
+    PublishedPage page = inner_->published(request);
+    if (is_unwritten) page.in_progress = first_;
+    return page;
+  }
+
+ private:
+  const std::atomic<bool>& is_unwritten_;
+  Position first_;
+};
+
 /// The bed's publisher follows the relay "leader", whose claims and outcomes the test writes into the store.
 class Following {
  protected:
-  Following() {
-    detail::TransportStore relay{bed.options.open_store};
+  Following() { restart(bed.options.open_store); }
+
+  void restart(Store::Connect connect) {
+    detail::TransportStore relay{std::move(connect)};
     relay.other_sender = [this](IEventRepository&) {
       const std::lock_guard lock(mutex);
       return leader;
@@ -34,6 +56,7 @@ class Following {
 
   std::mutex mutex;  ///< A test that holds it keeps the follower from looking at the store.
   std::optional<std::string> leader{"leader"};
+  std::atomic<bool> is_unwritten{true};
   PublisherBed bed;
 };
 
@@ -66,6 +89,40 @@ TEST_CASE_METHOD(Following, "a follower publishes none of its own events, and as
   REQUIRE(reader.get(602));
   CHECK(reader.numbers() == numbered("E", 1, 602));
   CHECK(reader.stats().duplicates == 0);
+}
+
+TEST_CASE_METHOD(Following, "a new relay's subscribers wait for the events that the last one has not written yet") {
+  const std::vector<Event> recorded = claim("leader", 1, 3);
+  bed.clock->advance(1s);
+  bed.stop();
+  leader = GENERATE(std::optional<std::string>{"leader"}, std::optional<std::string>{});
+  restart([this, plain = bed.options.open_store, first = position_of(recorded[0])] {
+    return std::make_unique<WithRecord>(plain(), is_unwritten, first);
+  });
+  Reader reader(bed.url(), from_start());
+  reader.settle();
+  CHECK_FALSE(reader.subscriber().is_live());
+  {
+    const std::lock_guard lock(mutex);
+    leader.reset();
+  }
+  finish(recorded);
+  is_unwritten = false;
+  bed.publish("E", 4, 5);
+  REQUIRE(reader.get(5));
+  CHECK(reader.numbers() == numbered("E", 1, 5));
+}
+
+TEST_CASE_METHOD(Following, "a follower publishes the events that the leader held when the follower began") {
+  const std::vector<Event> held = claim("leader", 1, 3);
+  bed.clock->advance(1s);
+  bed.restart();
+  Reader reader(bed.url(), from_start());
+  reader.settle();
+  finish(held);
+  finish(claim("leader", 4, 4));
+  REQUIRE(reader.get(4));
+  CHECK(reader.numbers() == numbered("E", 1, 4));
 }
 
 TEST_CASE_METHOD(Following, "events that are purged before a follower has seen them are a gap for its subscribers") {

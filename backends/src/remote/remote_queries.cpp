@@ -28,6 +28,7 @@ bool has_replay_index(Store& store) {
     tell(LogLevel::info, "building the index for replays");
     store.build_replay_index();
   } catch (const StorageError& error) {
+    if (store.missing_replay_index_ddl().empty()) return true;  // Another relay was faster.
     tell(LogLevel::warning, "replay reads the whole table for each page, because its index can't be built (" +
                                 std::string(error.what()) + "); it is quick with: " + std::string(remedy));
   }

@@ -6,6 +6,7 @@
 #include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/error.hpp"
+#include "zmq/wire.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -63,15 +64,21 @@ bool Follower::look() try {
   looked_at_ = now;
   is_following_ = is_following_ || leader;
   if (!is_following_) return false;
-  if (leader && !leader->empty()) wanted_.owner = *leader;
+  // An event that a leader still holds comes later, and in its place. Once the leader is gone, it will be delivered
+  // again at a new position, and so holds up nothing. But one that it has delivered keeps its place, also while only a
+  // delivery record says so, and `in_progress` includes those.
+  if (!leader || !leader->empty()) wanted_.owner = leader.value_or("");
+  led_until_ = leader ? Timestamp::max() : std::min(led_until_, store_->now());
   PublishedPage page = store_->published(wanted_);
   has_missed_events_ = has_missed_events_ || !page.complete;
   if (auto whole = detail::with_long_texts(page.events)) page.events = *std::move(whole);
-  // An event that the leader still holds comes later, and in its place. Once the leader is gone, it will be delivered
-  // again at a new position, and so holds up nothing.
-  const auto is_open = [&](const Position& position) {
-    return leader && page.in_progress && position >= *page.in_progress;
-  };
+  if (page.in_progress && page.in_progress->time > led_until_) page.in_progress.reset();
+  // The leader may have held events when this relay began. They lie before the starting point, and nobody has them yet.
+  if (!has_published_ && page.in_progress && *page.in_progress <= wanted_.after) {
+    wanted_.after = just_before(*page.in_progress);
+    return true;
+  }
+  const auto is_open = [&](const Position& position) { return page.in_progress && position >= *page.in_progress; };
   std::erase_if(page.events, [&](const Event& event) { return is_open(position_of(event)); });
   if (!page.events.empty()) {
     for (Event& event : page.events) {  // They look as the leader had them.
@@ -83,7 +90,7 @@ bool Follower::look() try {
   }
   if (is_open(page.seen)) return false;
   wanted_.after = page.seen;
-  is_following_ = leader || page.more;
+  is_following_ = leader || page.more || page.in_progress;
   return page.more;
 } catch (const StorageError&) {
   store_.reset();

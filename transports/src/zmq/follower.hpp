@@ -39,7 +39,10 @@ class Follower {
   /// TransportError.
   [[nodiscard]] std::unique_lock<std::mutex> lead();
   /// Call it with that lock.
-  void note_published(const Position& position) { wanted_.after = position; }
+  void note_published(const Position& position) {
+    wanted_.after = position;
+    has_published_ = true;
+  }
 
  private:
   using SteadyClock = std::chrono::steady_clock;
@@ -57,6 +60,8 @@ class Follower {
   std::unique_ptr<IEventRepository> store_;
   PublishedRequest wanted_;
   bool is_following_{false};  ///< Another relay leads, or its events are not all republished yet.
+  Timestamp led_until_{};     ///< No other relay has taken an event after that.
+  bool has_published_{false};
   bool has_missed_events_{false};
   SteadyClock::time_point looked_at_{};
   bool is_stopped_{false};

@@ -20,12 +20,13 @@ class ZmqPubTransport final : public ITransport {
  public:
   explicit ZmqPubTransport(const ZmqPubOptions& options) : premises_("zmq+pub", options) {
     if (!options.replay.empty()) replay_ = std::make_unique<transports::ReplayServer>(premises_, options, publication_);
-    const std::optional<Position> start = replay_ ? transports::next_position(options) : std::nullopt;
+    const auto start = replay_ ? replay_->start() : std::nullopt;
     publisher_ = std::make_unique<transports::Publisher>(premises_, options, publication_.head(),
-                                                         replay_ ? replay_->endpoint() : "", start);
+                                                         replay_ ? replay_->endpoint() : "",
+                                                         start ? std::optional(start->next) : std::nullopt);
     if (const auto* relay = options.open_store.target<detail::TransportStore>();
         replay_ && relay != nullptr && relay->other_sender)
-      follower_.emplace(options, *relay, start.value_or(Position{SystemClock{}.now(), 0}),
+      follower_.emplace(options, *relay, start ? start->recorded : Position{SystemClock{}.now(), 0},
                         [this](std::span<const Event> events, bool is_after_gap) { republish(events, is_after_gap); });
     if (follower_) follower_->start();
     if (options.log)

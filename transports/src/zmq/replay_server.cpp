@@ -40,6 +40,17 @@ std::unique_ptr<IEventRepository> ready_to_replay(std::unique_ptr<IEventReposito
   return store;
 }
 
+std::optional<StartingPoint> starting_point_of(const ZmqPubOptions& options) try {
+  const std::unique_ptr<IEventRepository> store = options.open_store();
+  IWriteOnceTable* table = store->services().write_once_table();
+  const Timestamp now = store->now();
+  const Timestamp last = table == nullptr ? now : table->last_position().value_or(Timestamp{});
+  // Positions rise while the clock is behind.
+  return StartingPoint{{now < last ? last + Duration{1} : now, 0}, {last + Duration{table == nullptr ? 0 : 1}, 0}};
+} catch (const StorageError&) {
+  return std::nullopt;
+}
+
 }  // namespace
 
 ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, const Publication& publication)
@@ -50,6 +61,7 @@ ReplayServer::ReplayServer(Premises& premises, const ZmqPubOptions& options, con
       open_store_(options.open_store),
       epochs_(options.open_store, options.endpoint, options.log) {
   require_replayable(options);
+  start_ = starting_point_of(options);
   epochs_.begin(publication.head().epoch, std::nullopt);
   listener_.emplace(premises, zmq::socket_type::router, options.replay,
                     SocketLimits{.outgoing = static_cast<int>(kMostCredit) + 100, .largest_frame = kLargestReplayFrame},
@@ -74,16 +86,6 @@ void require_replayable(const ZmqPubOptions& options) {
     if (error.code() == ErrorCode::invalid) throw ConfigError(error.what() + advice);
     // The first request tries again, and says why it can't be served.
   }
-}
-
-std::optional<Position> next_position(const ZmqPubOptions& options) try {
-  const std::unique_ptr<IEventRepository> store = options.open_store();
-  IWriteOnceTable* table = store->services().write_once_table();
-  const Timestamp now = store->now();
-  const Timestamp last = table == nullptr ? now : table->last_position().value_or(now);
-  return Position{now < last ? last + Duration{1} : now, 0};  // Positions rise while the clock is behind.
-} catch (const StorageError&) {
-  return std::nullopt;
 }
 
 void ReplayServer::run() {
@@ -212,6 +214,12 @@ bool ReplayServer::serve_page(const std::string& peer, Session& session, const H
   if (sent != Sent::all) return sent == Sent::gone;
   if (page.more && !is_open(page.seen)) {
     session.wanted.after = page.seen;
+    return false;
+  }
+  // An earlier relay has delivered events whose rows are not written yet. They will never come live, and a subscriber
+  // that has seen no event of this epoch takes any end for the end of all.
+  if (page.in_progress && start_ && *page.in_progress < start_->next) {
+    session.rest_until = SteadyClock::now() + kRest;
     return false;
   }
   std::optional<Position> upto = head.position;

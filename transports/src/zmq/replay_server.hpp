@@ -15,6 +15,13 @@
 
 namespace waybill::transports {
 
+/// Where the store's order of publication stood when a publisher began.
+struct StartingPoint {
+  Position next;  ///< It is behind all that the store has published, and before all that it will take from now on.
+  /// It is behind all that is recorded as published, and before what another relay has taken and not recorded yet.
+  Position recorded;
+};
+
 /// Has its own connection to the store and its own socket, so that it never holds up what is published. Answers come in
 /// pages, one client after the other, each as far as its credit reaches.
 class ReplayServer {
@@ -25,6 +32,8 @@ class ReplayServer {
   ReplayServer(const ReplayServer&) = delete;
   ReplayServer& operator=(const ReplayServer&) = delete;
   [[nodiscard]] const std::string& endpoint() const { return listener_->endpoint(); }
+  /// Returns nullopt if the store was away.
+  [[nodiscard]] const std::optional<StartingPoint>& start() const { return start_; }
   /// Before an epoch's first event is published. For the thread that publishes.
   void begin_epoch(const std::string& epoch, const Position& first) { epochs_.begin(epoch, first); }
 
@@ -70,6 +79,7 @@ class ReplayServer {
   std::function<std::unique_ptr<IEventRepository>()> open_store_;
   std::unique_ptr<IEventRepository> store_;
   EpochLog epochs_;
+  std::optional<StartingPoint> start_;
   std::optional<Listener> listener_;
   std::map<std::string, Session> sessions_;  ///< by peer: one each
   Bell bell_;
@@ -79,7 +89,5 @@ class ReplayServer {
 
 /// Throws ConfigError when there is no store, or its table can't be replayed from. The first look may make an index.
 void require_replayable(const ZmqPubOptions& options);
-/// Returns a position behind all that the store has published and before all that it will, or nullopt while it is away.
-[[nodiscard]] std::optional<Position> next_position(const ZmqPubOptions& options);
 
 }  // namespace waybill::transports
