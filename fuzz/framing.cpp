@@ -44,6 +44,7 @@ void check_file(std::string_view bytes, const ReadOptions& options) {
 
 void check_stream(std::string bytes, ReadOptions options) {
   options.live = true;
+  bytes.insert(0, "{}\n");  // Under a header, the lines would be rows of a table.
   bytes += '\n';
   bytes += R"({"event_no":"last","aggregate_type":"A","aggregate_id":1,"event_type":"T","event_payload":0})";
   const Items items = items_of(bytes, 7, options).value_or(Items{});

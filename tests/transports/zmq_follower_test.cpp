@@ -113,6 +113,20 @@ TEST_CASE_METHOD(Following, "a new relay's subscribers wait for the events that 
   CHECK(reader.numbers() == numbered("E", 1, 5));
 }
 
+TEST_CASE_METHOD(Following, "a new relay republishes what a leader has delivered that was gone at its first look") {
+  bed.stop();
+  std::unique_lock lock(mutex);
+  leader.reset();
+  bed.restart();
+  Reader reader(bed.url(), from_start());
+  reader.join();
+  finish(claim("leader", 1, 3));
+  lock.unlock();
+  bed.publish("E", 4, 4);
+  REQUIRE(reader.get(4));
+  CHECK(reader.numbers() == numbered("E", 1, 4));
+}
+
 TEST_CASE_METHOD(Following, "a follower publishes the events that the leader held when the follower began") {
   const std::vector<Event> held = claim("leader", 1, 3);
   bed.clock->advance(1s);

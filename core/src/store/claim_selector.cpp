@@ -111,9 +111,10 @@ std::vector<std::size_t> draw_probes(std::span<const std::int64_t> ids, std::uin
   std::iota(places.begin(), places.end(), std::size_t{0});
   std::iter_swap(places.begin(), places.begin() + (std::max_element(ids.begin(), ids.end()) - ids.begin()));
   const std::size_t count = std::min(kProbes, ids.size());
-  for (std::size_t at = 1; at < count; ++at) std::swap(places[at], places[at + chance() % (ids.size() - at)]);
+  for (std::size_t at = 1; at < count; ++at)
+    std::swap(places[at], places[at + static_cast<std::size_t>(chance() % (ids.size() - at))]);
   places.resize(count);
-  std::swap(places.front(), places[chance() % count]);
+  std::swap(places.front(), places[static_cast<std::size_t>(chance() % count)]);
   return places;
 }
 

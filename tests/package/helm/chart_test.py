@@ -59,7 +59,7 @@ class Values(unittest.TestCase):
             ("no event would reach", SQLITE, {}),
             ("no event would reach", SQLITE + LOG + "[relay]\nsources = false", {}),
             ("can't share a SQLite store", SQLITE + LOG, {"replicas": 2}),
-            ("subscribers would miss", SERVER + 'to = ["a.*=zmq+pub://0.0.0.0:5556"]', {"replicas": 2}),
+            ("both sockets of one relay", SERVER + 'to = ["a.*=zmq+pub://0.0.0.0:5556"]', {"replicas": 2}),
             ("MQTT client id", SERVER + '[[source]]\nurl = "mqtt://broker/x"', {"replicas": 2}),
             ("MQTT client id", SERVER + 'to = "mqtt://broker/x?qos=1&client_id=a"', {"replicas": 2}),
             ("can't tell whether", 'store = "${STORE}"', {}),

@@ -16,6 +16,8 @@ constexpr std::chrono::milliseconds kFollowersPoll{50};
 constexpr std::chrono::seconds kLeadersPoll{2};
 /// After so long without a look, this process may have been frozen, and another relay may lead by now.
 constexpr std::chrono::seconds kLookIsStale{5};
+/// A relay learns whether it stands by when it lists itself, which it does after opening its transports.
+constexpr std::chrono::seconds kTimeToBeListed{10};
 
 }  // namespace
 
@@ -40,13 +42,16 @@ Follower::~Follower() {
 
 void Follower::run() {
   std::string last_error;
-  for (std::unique_lock lock(mutex_); !is_stopped_;) {
+  const SteadyClock::time_point listed_by = SteadyClock::now() + kTimeToBeListed;
+  for (std::unique_lock lock(mutex_); !is_stopped_ && !leads_for_good_;) {
     Duration pause = kLeadersPoll;
     try {
       if (look())
         pause = std::chrono::milliseconds{1};
       else if (is_following_)
         pause = kFollowersPoll;
+      else if (is_on_file_ && looked_at_ > listed_by)
+        return store_.reset();  // An idle device has no use for the thread and the connection.
       last_error.clear();
     } catch (const std::exception& error) {
       // A leader's worker reports the store's trouble itself.
@@ -60,6 +65,7 @@ void Follower::run() {
 bool Follower::look() try {
   const SteadyClock::time_point now = SteadyClock::now();
   if (!store_) store_ = relay_();
+  is_on_file_ = !store_->store_traits().file.empty();
   const std::optional<std::string> leader = relay_.other_sender(*store_);
   looked_at_ = now;
   is_following_ = is_following_ || leader;
@@ -99,8 +105,11 @@ bool Follower::look() try {
 
 std::unique_lock<std::mutex> Follower::lead() try {
   std::unique_lock lock(mutex_);
+  if (leads_for_good_) return lock;
   if (is_following_ || SteadyClock::now() - looked_at_ > kLookIsStale)
     while (look()) continue;
+  leads_for_good_ = is_on_file_ && !is_following_;
+  if (leads_for_good_) store_.reset();
   if (is_following_) lock.unlock();
   return lock;
 } catch (const StorageError& error) {

@@ -59,8 +59,12 @@ class Follower {
   std::condition_variable stopping_;
   std::unique_ptr<IEventRepository> store_;
   PublishedRequest wanted_;
-  bool is_following_{false};  ///< Another relay leads, or its events are not all republished yet.
-  Timestamp led_until_{};     ///< No other relay has taken an event after that.
+  /// Another relay leads, or its events are not all republished yet. One may have ended just before the first look.
+  bool is_following_{true};
+  /// A relay on a file holds its routes by a lock until it ends, so a leader there need not look any more.
+  bool is_on_file_{false};
+  bool leads_for_good_{false};
+  Timestamp led_until_{};  ///< No other relay has taken an event after that.
   bool has_published_{false};
   bool has_missed_events_{false};
   SteadyClock::time_point looked_at_{};
