@@ -59,6 +59,7 @@ class Turmoil {
     std::string owner;
     unsigned workers{1};
     bool killed{false};
+    std::size_t freezes{0};
     std::size_t servers_killed{0};  ///< before it was started
   };
   struct Relay {
