@@ -227,6 +227,18 @@ TEST_CASE("an aggregate of its own wins over the subject") {
   CHECK(given.aggregate_id == "1");
 }
 
+TEST_CASE("events with one partition key are one aggregate, and keep their subjects") {
+  for (const std::string subject : {"", R"(,"subject":"LINE/3")"}) {
+    const NewEvent event = parse_cloudevent(kForeign + subject + R"(,"partitionkey":"order-17"})");
+    CHECK(event.aggregate_type == event.event_source);
+    CHECK(event.aggregate_id == "order-17");
+    CHECK_THAT(event.event_headers.value_or(""), Catch::Contains("order-17"));
+    CHECK((event.event_headers.value_or("").find("LINE/3") == std::string::npos) == subject.empty());
+  }
+  CHECK(parse_cloudevent(kForeign + R"(,"partitionkey":"k","aggregateid":"1"})").aggregate_id == "1");
+  CHECK(parse_cloudevent(kForeign + R"(,"partitionkey":"","subject":"A/2"})").aggregate_id == "2");
+}
+
 TEST_CASE("media types are taken, other texts are not") {
   for (const char* type :
        {"application/json", "Application/JSON; charset=utf-8", "text/json", "application/vnd.x+json", "text/xml"})

@@ -213,7 +213,9 @@ void read_aggregate(const ParsedAttributes& attributes, NewEvent& event, JsonObj
     event.aggregate_type = event.event_source;
     event.aggregate_id = truncate_to_column("aggregateid", *id, headers, event.event_no);
   } else {
-    set_aggregate_from_subject(subject, event);
+    // With a partition key the sender says which events belong together. A subject only suggests it.
+    const std::string key = attributes.extension_text("partitionkey").value_or("");
+    set_aggregate_from_subject(key.empty() ? subject : key, event);
   }
   if (type) event.aggregate_type = truncate_to_column("aggregatetype", *type, headers, event.event_source);
   if (is_custom_subject(subject, event)) preserve("subject", subject, headers);

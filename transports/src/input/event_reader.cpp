@@ -90,9 +90,11 @@ void scrape_aggregate(std::string_view text, NewEvent& event) {
   };
   event.aggregate_type = either("aggregate_type");
   event.aggregate_id = either("aggregate_id");
+  if (!event.aggregate_id.empty() && event.aggregate_type.empty()) event.aggregate_type = scrape_value(text, "source");
   if (!event.aggregate_id.empty()) return;
-  // A CloudEvent has its aggregate in `subject`, as TYPE/ID, or as an id alone whose type is the `source`.
-  const std::string subject = scrape_value(text, "subject");
+  // A CloudEvent has its aggregate in one of these, as TYPE/ID, or as an id alone whose type is the `source`.
+  std::string subject = scrape_value(text, "partitionkey");
+  if (subject.empty()) subject = scrape_value(text, "subject");
   const std::size_t slash = subject.find('/');
   event.aggregate_type = slash == std::string::npos ? scrape_value(text, "source") : subject.substr(0, slash);
   event.aggregate_id = slash == std::string::npos ? subject : subject.substr(slash + 1);
