@@ -13,6 +13,15 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "products"))
 import products  # noqa: E402
 
 PAYLOAD = {"cents": 5}
+APPLICATIONS_OUTBOX = """CREATE TABLE biz_outbox_event (
+    id BIGINT UNSIGNED PRIMARY KEY, event_no VARCHAR(64) NOT NULL UNIQUE,
+    aggregate_type VARCHAR(64) NOT NULL, aggregate_id VARCHAR(64) NOT NULL, event_type VARCHAR(64) NOT NULL,
+    event_version INT NOT NULL, event_source VARCHAR(64) NOT NULL, publish_channel VARCHAR(32) NOT NULL,
+    topic VARCHAR(128), routing_key VARCHAR(128), event_payload JSON NOT NULL, event_headers JSON,
+    publish_status TINYINT NOT NULL, retry_count INT NOT NULL, max_retry_count INT NOT NULL, next_retry_time DATETIME,
+    published_time DATETIME, locked_by VARCHAR(128), lock_until DATETIME, last_publish_time DATETIME,
+    fail_reason VARCHAR(1000), trace_id VARCHAR(128), remark VARCHAR(500), version INT NOT NULL,
+    deleted TINYINT NOT NULL, create_time DATETIME NOT NULL, update_time DATETIME NOT NULL)"""
 LOCAL_ROW = """(id, business_id, message_type, payload) VALUES (1, '17', 'PAID', '{"cents":5}')"""
 DEBEZIUM_ROW = """VALUES ('a1', 'Order', '17', 'Paid', '{"cents":5}')"""
 
@@ -249,12 +258,21 @@ class Mariadb(AnyServer):
         self.set_up(self.url + "?time_zone=UTC", "stdout:", "--force")
         self.assertTrue(self.settings()["store"].endswith("?time_zone=UTC"))
 
-    def test_daylight_saving_time_on_the_server_is_reported_and_a_named_jdbc_time_zone_is_used(self):
+    def test_daylight_saving_time_on_the_server_is_refused_and_a_named_jdbc_time_zone_is_used(self):
         self.server.sql("SET GLOBAL time_zone = 'SYSTEM'")
         self.addCleanup(self.server.sql, "SET GLOBAL time_zone = '+08:00'")
-        self.assertIn("has daylight saving time", self.set_up(self.url)["findings"]["time-zone"]["detail"])
+        refused = self.waybill("setup", "--store", self.url, "--to", "stdout:", status=1)
+        self.assertEqual(("has daylight saving time" in refused.stdout, self.files()), (True, []))
         self.set_up(f"jdbc:{self.url}?serverTimezone=Europe/Berlin", "stdout:", "--force")
         self.assertTrue(self.settings()["store"].endswith("?time_zone=Europe/Berlin"))
+
+    def test_init_asks_for_the_name_of_a_zone_with_daylight_saving_time_for_an_applications_table(self):
+        self.server.sql("SET GLOBAL time_zone = 'SYSTEM'")
+        self.addCleanup(self.server.sql, "SET GLOBAL time_zone = '+08:00'")
+        sql(self.url, APPLICATIONS_OUTBOX)
+        self.assertIn("time_zone=UTC", self.waybill("init", "--store", self.url, status=2).stderr)
+        self.waybill("init", "--store", self.url + "?time_zone=Europe/Berlin")
+        self.waybill("init", "--store", self.url)
 
     def test_a_jdbc_time_zone_that_differs_from_the_servers_gets_advice(self):
         findings = self.set_up(f"jdbc:{self.url}?serverTimezone=UTC")["findings"]

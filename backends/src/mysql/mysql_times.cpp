@@ -72,11 +72,16 @@ std::string time_conversion_assignment(const WaybillTimeColumn& time, const back
 
 }  // namespace
 
-// Column 2 of `session_facts` is @@global.time_zone.
 Zone zone_of_server(Statements& statements) {
-  std::string name;
-  if (const Query row(statements.get(sql::mysql::session_facts)); row->next()) name = row->text(2);
-  if (Zone zone = name == "SYSTEM" ? nullptr : backends::TimeZone::find(name)) return zone;
+  if (const Query row(statements.named("server_zone")); row->next()) {
+    if (Zone zone = row->text(0) == "SYSTEM" ? nullptr : backends::TimeZone::find(std::string{row->text(0)}))
+      return zone;
+    if (row->integer(1) != 0)
+      throw ConfigError(
+          "the server's time zone has daylight saving time, and the server does not tell its name. If your programs "
+          "write local times, run `waybill init --store 'URL?time_zone=Europe/Berlin'` with that zone's name; if they "
+          "write UTC, run `waybill init --store 'URL?time_zone=UTC'`");
+  }
   return backends::TimeZone::find_or_throw(format_offset(server_offset(statements).value_or(Duration{0})));
 }
 

@@ -7,7 +7,8 @@
 
 namespace waybill::mysql {
 
-/// Returns the zone of NOW() in a default session: by name if the server has one, or else as its current offset.
+/// Returns the zone of NOW() in a default session: by name if the server has one, or else as its offset.
+/// Throws ConfigError if that offset does not hold all year.
 [[nodiscard]] Zone zone_of_server(Statements& statements);
 /// Converts the times in waybill's tables from the `noted` zone, and records the new one. Returns false if another
 /// program was first.

@@ -12,12 +12,6 @@ namespace {
 constexpr std::string_view kMysqlOutboxNamesSql = R"(SELECT table_name FROM information_schema.tables
     WHERE table_schema = DATABASE() AND table_type <> 'VIEW' AND LOWER(table_name) LIKE '%outbox%' ORDER BY 1)";
 /// Returns the name of the server's zone, and whether its offset will be another in 3, 6 or 9 months.
-constexpr std::string_view kMysqlTimeZoneSql =
-    R"(SELECT @@global.time_zone, COUNT(DISTINCT TIMESTAMPDIFF(SECOND, moment,
-        CONVERT_TZ(moment, '+00:00', @@global.time_zone))) > 1
-    FROM (SELECT UTC_TIMESTAMP() + INTERVAL months MONTH AS moment
-          FROM (SELECT 0 AS months UNION SELECT 3 UNION SELECT 6 UNION SELECT 9) AS steps) AS seasons)";
-
 class SurveyedMysql final : public ISurveyedDatabase {
  public:
   explicit SurveyedMysql(const MysqlOptions& options) : connection_(options) {}
@@ -33,7 +27,7 @@ class SurveyedMysql final : public ISurveyedDatabase {
   // abbreviation, and CST alone stands for three zones.
   std::optional<ServerZone> zone() override {
     const Duration offset = backends::server_offset(statements()).value_or(Duration{0});
-    const backends::Query row(statements().get(kMysqlTimeZoneSql));
+    const backends::Query row(statements().named("server_zone"));
     (void)row->next();
     if (const auto named = backends::TimeZone::find(row->text(0)))
       return ServerZone{named->name(), offset, named->is_utc()};

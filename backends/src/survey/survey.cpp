@@ -264,10 +264,11 @@ class Survey {
     if (zone->is_utc || outbox_.is_existing_table) return add({Level::ok, "time-zone", seen, {}});
     if (backends::tolerating({ErrorCode::denied}, is_store))
       return add({Level::ok, "time-zone", seen + "; the store keeps the zone that it has", {}});
-    url_.query.emplace_back("time_zone", zone->name);
     if (zone->is_seasonal_offset)
-      return add({Level::warning, "time-zone", seen + " today, and has daylight saving time",
-                  "before `init`, write the zone's name for time_zone, as in time_zone=Europe/Berlin"});
+      return add({Level::error, "time-zone", seen + " today, and has daylight saving time",
+                  "add the zone's name to the store's URL, as in time_zone=Europe/Berlin, or time_zone=UTC if your "
+                  "programs write UTC"});
+    url_.query.emplace_back("time_zone", zone->name);
     add({Level::ok,
          "time-zone",
          seen + ", so times are read as NOW() writes them; if yours are UTC, say time_zone=UTC",

@@ -5,6 +5,13 @@
 SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(),
     CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', COALESCE(NULLIF(?, ''), CONVERT(@@global.time_zone USING utf8mb4))))
 
+-- name: server_zone
+-- The name of the server's zone, and whether its offset changes in the course of a year.
+SELECT @@global.time_zone,
+    COUNT(DISTINCT TIMESTAMPDIFF(SECOND, moment, CONVERT_TZ(moment, '+00:00', @@global.time_zone))) > 1
+FROM (SELECT UTC_TIMESTAMP() + INTERVAL months MONTH AS moment
+      FROM (SELECT 0 AS months UNION SELECT 3 UNION SELECT 6 UNION SELECT 9) AS steps) AS seasons
+
 -- name: time_sample
 -- A number that tells the unit of a column. A few rows are enough, and a column of NULLs costs no scan.
 SELECT MAX(sample) FROM (SELECT {column} AS sample FROM {source} LIMIT 100) AS few
