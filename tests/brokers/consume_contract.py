@@ -22,7 +22,7 @@ class ConsumeContract:
 
     def test_identical_messages_are_stored_separately_and_can_be_reread_with_a_fixed_mapping(self):
         self.peer.write(self.topic, [*[Message({"Door": "7"}, b'{"open":true}')] * 2, Message({}, b"{}")])
-        self.assertIn("accept=any", self.consume(self.stage).stderr)
+        self.assertIn("accept=any", self.consume(self.stage, status=3).stderr)
         self.assertEqual(self.stage.count("publish_status = ?", FAILED), 3)
         self.stage.waybill("consume", self.peer.source("another", accept="any"), "--reread")
         self.assertIn("aggregate_id={header.door}: the message has no such value",
@@ -36,7 +36,7 @@ class ConsumeContract:
         body = os.urandom(30_000)
         self.peer.write(self.topic, [Message({}, body, "image/png"), Message({}, b"1")])
         self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain",
-                           store="sqlite:events.db?max_payload=10000")
+                           store="sqlite:events.db?max_payload=10000", status=3)
         self.assertEqual((self.stage.count("publish_status = ?", FAILED), self.payloads()), (6, [1]))
         self.reread(accept="any")
         self.assertEqual(self.stage.count("publish_status = ?", FAILED), 0)
@@ -45,7 +45,7 @@ class ConsumeContract:
 
     def test_a_message_that_was_stored_truncated_is_not_reread(self):
         self.peer.write(self.topic, [Message({}, b"12345")])
-        self.consume(self.stage)
+        self.consume(self.stage, status=3)
         self.stage.execute("UPDATE biz_outbox_event SET event_payload = json_set(event_payload, '$.body', '123')")
         self.assertIn("not kept whole", self.reread(accept="any", status=3).stderr)
 
@@ -54,10 +54,10 @@ class ConsumeContract:
         self.stage.waybill("consume", self.peer.source(self.topic, **PATIENT), "--drain", status=1,
                            store="sqlite:events.db?max_events=10")
         self.assertEqual(self.stage.count(), 10)
-        self.consume(self.stage)
+        self.consume(self.stage, status=3)
         self.assertEqual(self.stage.count(), 15)
 
     def test_a_cloudevent_already_stored_by_put_is_a_duplicate_and_is_dead_only_if_its_data_differs(self):
         self.stage.waybill("put", stdin='{"specversion":"1.0","id":"C1","source":"till","type":"SOLD","data":1}')
         self.peer.write(self.topic, [self.cloudevent(1, 1), self.cloudevent(1, 2)])
-        self.assertIn("seen before 1, kept as dead 1", self.consume(self.stage).stderr)
+        self.assertIn("seen before 1, kept as dead 1", self.consume(self.stage, status=3).stderr)

@@ -306,7 +306,7 @@ class Contract:
                                      self.cloudevent(1),
                                      Message({}, structured.encode(), "application/cloudevents+json")])
         shared = {"group": "shared"} if self.peer.has_groups else {}
-        self.consume(self.stage, **shared)
+        self.consume(self.stage, status=3, **shared)
         self.assertEqual(self.stage.rows("event_no, event_payload", "publish_status = 0"),
                          [("C1", '{"number": 1}'), ("C2", json.dumps(long)), ("C3", "3")])
         dead = self.stage.rows("event_type, fail_reason <> '', next_retry_time", "publish_status = ?", FAILED)

@@ -147,7 +147,7 @@ class Binlog(Case):
         self.sql.each("SET binlog_row_image = 'MINIMAL'",
                       "INSERT INTO outboxevent (id, aggregatetype, aggregateid, payload) VALUES ('E1', 'O', '1', '1')",
                       "SET binlog_format = 'STATEMENT'", "INSERT INTO copies SELECT * FROM outboxevent")
-        self.assertEqual(self.drain(), [])
+        self.assertEqual(self.drain(status=3), [])
         self.assertIn("binlog_row_image is not FULL", self.said)
         self.assertNotIn("may be lost", self.said)
         self.sql(f"/* by hand */ INSERT IGNORE `{self.database}`.outboxevent VALUES ('E2', 'O', '1', 'T', '2')")

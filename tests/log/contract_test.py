@@ -141,7 +141,7 @@ class Source(Case):
         self.insert([1], note="x" * 3000)
         self.sql("INSERT INTO outboxevent VALUES ('untyped', 'Order', '1', NULL, '{}')")
         self.insert([2])
-        self.assertEqual(self.drained(FILE + "?max_payload=2000"), [2])
+        self.assertEqual(self.drained(FILE + "?max_payload=2000", status=3), [2])
         self.assertEqual(sorted(set(self.stored("fail_reason", "publish_status = 3")))[1:],
                          ["row untyped: the column for event_type is NULL"])
         self.waybill("consume", self.url(), "--store", FILE, "--reread", status=3)

@@ -84,7 +84,7 @@ class Identity(ShardCase):
         self.drain()
         self.sql("INSERT INTO outboxevent VALUES ('untyped', 'Order', '1', NULL, '{}')")
         self.insert([1, 2])
-        self.assertEqual(self.drained(), [2])
+        self.assertEqual(self.drained(status=3), [2])
         number = "unreadable" + self.said.partition("unreadable")[2].partition(":")[0]
         for words in ("retry", number), ("retry", "--status", "dead"), ("send", number):
             self.assertIn("--reread", self.waybill(*words, "--store", FILE, status=None).stderr)
@@ -97,7 +97,7 @@ class Identity(ShardCase):
         for note in "first", "second":
             self.insert([1], note=note)
             self.sql("DELETE FROM outboxevent")
-        self.assertEqual(self.drained(), [1])
+        self.assertEqual(self.drained(status=3), [1])
         self.waybill("consume", self.url(), "--store", FILE, "--reread")
         self.assertEqual([event["event_payload"]["note"] for event in self.drain()], ["second"])
 

@@ -26,8 +26,8 @@ class Mapping(Case):
         source = f'[[source]]\nurl = "{self.url(**{"table": None, **options})}"\n'
         (self.folder / "source.toml").write_text(source + ("[source.table]\n" + table if table else ""))
 
-    def follow(self, store=FILE):
-        return self.drain(store, "--config", "source.toml")
+    def follow(self, store=FILE, status=0):
+        return self.drain(store, "--config", "source.toml", status=status)
 
     def compare(self, table, write, count, *also, **options):
         def content(events):
@@ -141,7 +141,7 @@ class Mapping(Case):
         self.configure('name = "shop"\ncolumns = {event_payload = "body", event_version = "version"}')
         for row in enumerate(["2", " +3.00", "2147483647", "2.5", "2147483648", "v2"]):
             self.sql("INSERT INTO shop VALUES (%s, '{}', %s)", *row)
-        self.assertEqual([event["event_version"] for event in self.follow()], [2, 3, 2147483647])
+        self.assertEqual([event["event_version"] for event in self.follow(status=3)], [2, 3, 2147483647])
         dead = self.waybill("list", "--store", FILE, "--status", "dead", "--json").stdout.splitlines()
         self.assertEqual(["event_version is not a 32-bit whole number" in line for line in dead], [True] * 3)
 

@@ -2,6 +2,7 @@
 
 #include "relay/relay_report.hpp"
 
+#include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
@@ -98,7 +99,9 @@ int report_relay(const Session& session, const RelayArguments& arguments, std::s
     problem = "an event has failed, and its fail_reason says why";
   else if (!drains_for_service && summary.breaker_open)
     problem = "ended with a destination down; what was not delivered is kept";
-  if (problem.empty()) return arguments.drain && summary.total.dead > 0 ? kNotAccepted : kDone;
+  const bool has_dead = summary.total.dead > 0 ||
+                        std::ranges::any_of(report.sources, [](const SourceStatus& one) { return one.dead > 0; });
+  if (problem.empty()) return arguments.drain && has_dead ? kNotAccepted : kDone;
   session.complain(arguments.verb, problem);
   return kFailed;
 }
