@@ -9,8 +9,8 @@ waybill_sources_in(waybill_core src/event endpoint event event_no lifecycle limi
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/store ages appender change_log claim_selector clock_watch default_services
-  event_repository json_note lease partition_lease product_layouts store_logic store_services subscription_tables
-  table_model writer_findings)
+  event_repository json_note lease ordered_append partition_lease product_layouts store_logic store_services
+  subscription_tables table_model writer_findings)
 waybill_sources_in(waybill_core src/flow delivery_policy destination_flow flow_control flow_limits gate gate_runs
   outage_note outage_watch rate_limit type_filter)
 waybill_sources_in(waybill_core src/relay age_limit batch_sender deliver_batch in_flight lane lane_settlements relay

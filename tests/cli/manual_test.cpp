@@ -50,7 +50,8 @@ TEST_CASE("the shell completes verbs, flags and their values") {
       {"waybill relay --order = ag", "aggregate"},
       {"waybill relay --order =", "none aggregate"},
       {"waybill put --order ''",
-       "--format --encoding --backslash --decode-payload --stop-on-error --batch --otlp --store --config --json "
+       "--format --encoding --backslash --decode-payload --stop-on-error --skip-errors --batch --otlp --store --config "
+       "--json "
        "--quiet --log-level --log-format --help"},
       {"waybill put --config ''", ""},
       {"waybill help sto", ""},

@@ -30,7 +30,7 @@ TEST_CASE("blank lines, CRLF and a last line without line feed are all right") {
   CHECK(Json::parse(result.out).at("inserted") == 2);
 }
 
-TEST_CASE("a bad line is reported with its number and reason, good lines of its batch are kept") {
+TEST_CASE("with --skip-errors a bad line is reported with its number and reason, and the good lines are kept") {
   const Cli cli;
   cli.init();
   Json no_type = event_json("E3");
@@ -43,7 +43,7 @@ TEST_CASE("a bad line is reported with its number and reason, good lines of its 
   const std::string input = event_json("E1").dump() + "\n{\"event_no\":\n" + no_type.dump() + "\n" + misspelt.dump() +
                             "\n" + long_number.dump() + "\n" + delivered.dump() + "\n[]\n\xff\xfe\n" +
                             event_json("E9").dump() + "\n";
-  const ProcessResult result = cli.on_store({"put", "--json"}, input);
+  const ProcessResult result = cli.on_store({"put", "--json", "--skip-errors"}, input);
   CHECK(result.exit_code == 3);
   const std::vector<std::pair<std::string, std::string>> reports{
       {"line 2: ", "JSON"},       {"line 3: ", "event_type"}, {"line 4: ", "agregate_id"}, {"line 5: ", "event_no"},
@@ -63,7 +63,7 @@ TEST_CASE("a bad line is reported with its number and reason, good lines of its 
 TEST_CASE("reports about a long file come in the order of its lines, and nothing is stored behind a stop") {
   std::string input;
   for (int line = 1; line <= 4000; ++line) {
-    Json event = event_json("E" + std::to_string(line));
+    Json event = event_json("E" + std::to_string(line), std::to_string(line));
     if (line % 1500 == 0) event["topic"] = std::string(200, 't');
     input += event.dump() + "\n";
   }
@@ -78,6 +78,36 @@ TEST_CASE("reports about a long file come in the order of its lines, and nothing
   CHECK(all.err.starts_with("line 1500: topic is 200 characters long"));
   CHECK_THAT(all.err, Contains("\nline 3000: topic is 200 characters long"));
   CHECK_THAT(all.err, EndsWith("put: 2499 inserted, 1499 duplicates, 0 conflicts, 2 refused\n"));
+}
+
+TEST_CASE("no event passes a refused one of its aggregate, so the corrected file arrives in order") {
+  const std::string fault = GENERATE("invalid", "too long", "stored conflict", "conflict in the file", "torn");
+  const std::string batch = GENERATE("1", "100");
+  CAPTURE(fault, batch);
+  const Cli cli;
+  cli.init();
+  cli.put({event_json("taken", "9")});
+  const std::vector<Json> good{event_json("E1"), event_json("E2"), event_json("other", "2"), event_json("E3")};
+  std::vector<Json> bad = good;
+  if (fault == "invalid") bad[1].erase("event_type");
+  if (fault == "too long") bad[1]["topic"] = std::string(200, 't');
+  if (fault == "stored conflict") bad[1]["event_no"] = "taken";
+  if (fault == "conflict in the file") bad[1]["event_no"] = "E1";
+  const std::string input = fault == "torn" ? ndjson({good[0]}) + "{\"ev\n" + ndjson({good[2], good[3]}) : ndjson(bad);
+  const ProcessResult result = cli.on_store({"put", "--batch", batch}, input);
+  CHECK(result.exit_code == 3);
+  CHECK_THAT(result.err, Contains(fault == "torn" ? "stopped at line 2" : "line 4: event E3 is refused too"));
+  CHECK(cli.stats().at("backlog") == (fault == "torn" ? 2 : 3));
+  cli.put(good);
+  CHECK(column(parse_lines(cli.ok({"list", "--json", "--aggregate", "ORDER/1"})), "event_no") ==
+        std::vector<std::string>{"E1", "E2", "E3"});
+}
+
+TEST_CASE("a refused event blocks nothing in a store in which a dead one does not") {
+  const Cli cli;
+  cli.init();
+  (void)cli.ok({"rules", GENERATE("dead-head=skip", "order=none")});
+  CHECK_THAT(cli.on_store({"put"}, "{\"ev\n" + ndjson({event_json("E1")})).err, Contains("1 inserted"));
 }
 
 TEST_CASE("the same input again is all duplicates and changes nothing, other content is a conflict") {
@@ -119,7 +149,7 @@ TEST_CASE("the store's URL sets the payload limit, and the report never shows th
   Json big = event_json("E2");
   big["event_payload"] = std::string(2000, 's');
   const auto put = [&](const char* url) {
-    return cli.run({"put", "--store", url}, ndjson({event_json("E1"), big, event_json("E3")}));
+    return cli.run({"put", "--store", url}, ndjson({event_json("E1"), big, event_json("E3", "2")}));
   };
   const ProcessResult small = put("sqlite:a.db?max_payload=1000");
   CHECK(small.exit_code == 3);
@@ -134,7 +164,7 @@ TEST_CASE("a line without end costs a message, not memory") {
   cli.init();
   const std::string input = event_json("E1").dump() + "\n" + std::string(9U << 20, 'x') + "\n" +
                             event_json("E3").dump() + "\n" + std::string(9U << 20, 'y');
-  const ProcessResult result = cli.on_store({"put"}, input);
+  const ProcessResult result = cli.on_store({"put", "--skip-errors"}, input);
   CHECK(result.exit_code == 3);
   CHECK_THAT(result.err, Contains("line 2: longer than") && Contains("line 4: longer than"));
   CHECK_THAT(result.err, EndsWith("put: 2 inserted, 0 duplicates, 0 conflicts, 2 refused\n"));

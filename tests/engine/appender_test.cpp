@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <latch>
+#include <random>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -141,7 +142,7 @@ TEST_CASE_METHOD(Engine, "no event of a group overtakes one in front of it for w
   Appender appender(std::make_unique<FullRepository>(make_memory_repository(database)));
   const std::vector<AppendAnswer> answers = submit_together(appender, {make_event("good"), make_event("bad")}).get();
   REQUIRE_THROWS_WITH(result_of(answers.at(0)), "no room");
-  REQUIRE_THROWS_WITH(result_of(answers.at(1)), Catch::Contains("in front"));
+  REQUIRE_THROWS_WITH(result_of(answers.at(1)), "no room");
 }
 
 std::vector<NewEvent> make_events(const std::string& prefix, int count) {
@@ -245,6 +246,38 @@ TEST_CASE_METHOD(Engine, "an event that only the store refuses fails alone") {
     else
       REQUIRE(result_of(answers[at]).status == AppendStatus::inserted);
   REQUIRE(store->stats({}).of(Status::pending) == 17);
+}
+
+TEST_CASE_METHOD(Engine,
+                 "a group is stored as if event by event, with each refusal blocking the rest of its aggregate") {
+  std::mt19937 chance(GENERATE(range(1U, 60U)));
+  const bool blocks = chance() % 4 != 0;
+  const auto plain = std::make_unique<PickyRepository>(make_memory_repository(make_memory_database()));
+  Appender appender(std::make_unique<PickyRepository>(make_memory_repository(database)), {.refusal_blocks = blocks});
+  for (int group = 0; group < 4; ++group) {
+    std::vector<NewEvent> events;
+    for (std::size_t left = chance() % 25; left-- > 0;) {
+      const auto number = chance() % 60;
+      events.push_back(make_event((chance() % 25 == 0 ? "bad" : "e") + std::to_string(number),
+                                  chance() % 4 == 0 ? "other" : "orders", std::to_string(number % 5)));
+      if (chance() % 25 == 0) events.back().event_payload = "{";
+    }
+    const std::vector<AppendAnswer> answers = submit_together(appender, events).get();
+    std::set<std::string> blocked;
+    for (std::size_t at = 0; at < events.size(); ++at) {
+      CAPTURE(group, at);
+      const NewEvent& event = events[at];
+      if (blocked.contains(event.aggregate_id) || event.event_no.starts_with("bad") || event.event_payload == "{") {
+        REQUIRE_THROWS_AS(result_of(answers[at]), InvalidEvent);
+      } else {
+        const AppendStatus status = plain->append({&event, 1}).front().status;
+        REQUIRE(result_of(answers[at]).status == status);
+        if (status != AppendStatus::conflict) continue;
+      }
+      if (blocks) blocked.insert(event.aggregate_id);
+    }
+    REQUIRE(store->stats({}).of(Status::pending) == plain->stats({}).of(Status::pending));
+  }
 }
 
 }  // namespace

@@ -74,7 +74,7 @@ class Forms(unittest.TestCase):
                 self.world.waybill("init", store=shop.url)
                 payloads = [r'{"a":"\ud83d"}', '{"a":1e400}', "{}"]
                 lines = "\n".join(line_with(one, number) for number, one in enumerate(payloads))
-                said = self.world.waybill("put", stdin=lines, store=shop.url, status=None).stderr
+                said = self.world.waybill("put", "--skip-errors", stdin=lines, store=shop.url, status=None).stderr
                 got = self.world.waybill("relay", "--drain", "--to", "stdout:", store=shop.url).stdout
                 for payload, cause in zip(payloads, ("surrogate", "too big", "never refused"), strict=True):
                     self.assertTrue(payload in got or cause in said, said)
@@ -83,7 +83,7 @@ class Forms(unittest.TestCase):
         causes = {"NaN": "NaN", '"\t"': "control character", r'"\x"': "escape", "[" * 101 + "]" * 101: "deeper",
                   "{'a':1}": "double quotes"}
         lines = [*map(line_with, causes), json.dumps(event("\ud83d"))]
-        said = self.world.waybill("put", stdin="\n".join(lines), status=3).stderr.splitlines()
+        said = self.world.waybill("put", "--skip-errors", stdin="\n".join(lines), status=3).stderr.splitlines()
         for cause, message in zip([*causes.values(), "surrogate"], said[:-1], strict=True):
             self.assertIn(cause, message)
 

@@ -121,6 +121,14 @@ class Ingest(unittest.TestCase):
         self.assertIn("topic", results[4]["message"])
         self.assertEqual(set(self.stored()), {"E1", "E2", "E3"})
 
+    def test_no_event_passes_a_refused_one_of_its_aggregate(self):
+        self.serve()
+        self.server.post(event(0))
+        for refused, code in (event(0, topic="another"), 409), (event(2, topic=5), 400):
+            status, answer = self.server.post([event(1), refused, event(3, aggregate="2"), event(4)])
+            self.assertEqual((status, answer["results"][3]["status"]), (code, "blocked"))
+            self.assertEqual(set(self.stored()), {"E0", "E1", "E3"})
+
     def test_only_a_token_with_the_role_may_ingest(self):
         (self.world.folder / "tokens").write_text("".join(f"{role} {role} {token}\n" for role, token in TOKENS.items()))
         self.serve("--tokens", "tokens")
@@ -197,7 +205,7 @@ class Ingest(unittest.TestCase):
                 eventually(lambda: self.server.post(event(2))[0] in (200, 201))
                 self.assertEqual(self.server.post([event(1), event(2)])[0], 200)
 
-    def test_an_event_that_only_the_server_refuses_fails_alone(self):
+    def test_an_event_that_only_the_server_refuses_blocks_only_those_behind_it(self):
         deep = json.loads("[" * 90 + "]" * 90)  # MariaDB takes 32 levels, MySQL 100
         for url in mysql_servers():
             with self.subTest(url), Shop(url, "serve") as shop:
@@ -205,7 +213,7 @@ class Ingest(unittest.TestCase):
                 self.serve(store=shop.url)
                 status, answer = self.server.post([event(1), event(2, event_payload=deep), event(3)])
                 results = [one["status"] for one in answer["results"]]
-                self.assertIn((status, results), [(400, ["inserted", "invalid", "inserted"]), (200, ["inserted"] * 3)])
+                self.assertIn((status, results), [(400, ["inserted", "invalid", "blocked"]), (200, ["inserted"] * 3)])
 
 
 if __name__ == "__main__":

@@ -186,7 +186,7 @@ class Input(unittest.TestCase):
         self.assertEqual(self.stored("create_time, event_version, max_retry_count, aggregate_id, event_headers"),
                          [(1796060280000000, 2, 3, "7", '{"a":1}')] * len(times))
         wrong = lines(event(20, event_version=2.5), event(21, event_version="2.000"), event(22, aggregate_id=9.1e15))
-        self.assertIn("3 refused", self.put(wrong, status=3))
+        self.assertIn("3 refused", self.put(wrong, "--skip-errors", status=3))
 
     def test_csv_dates_in_regional_formats_are_accepted_if_unambiguous(self):
         times = ["30/11/2026 17:38", "11/30/2026 5:38:00 PM", "30-11-2026 18:38+01", "30-Nov-2026 17:38",
@@ -208,19 +208,21 @@ class Input(unittest.TestCase):
     def test_a_truncated_line_does_not_affect_the_other_lines(self):
         whole = json.dumps(event(0, event_payload=[{"a": '\\"'}, {}]))
         torn = [whole[:end] for end in range(1, len(whole))] + [whole + ',"remark":"r"}', "[INFO] ready", "// note"]
-        said = self.put(lines(*(one for at, bad in enumerate(torn) for one in (bad, event(at + 1)))), status=3)
+        said = self.put(lines(*(one for at, bad in enumerate(torn) for one in (bad, event(at + 1)))), "--skip-errors",
+                        status=3)
         self.assertIn(f"{len(torn)} inserted, 0 duplicates, 0 conflicts, {len(torn)} refused", said)
 
-    def test_put_warns_or_stops_when_an_event_would_overtake_a_refused_one(self):
+    def test_put_refuses_or_stops_at_an_event_that_would_overtake_a_refused_one(self):
         data = lines(event(1), event(2, event_payload=float("nan")), event(3, "other"), event(4), event(5))
         self.assertIn("stopped at line 2", self.put(data, "--stop-on-error", status=3))
         self.put(lines(event(1, topic="conflict"), event(9)), "--stop-on-error", status=3)
         self.put(lines(event(0), event(0, topic="conflict"), event(9)), "--stop-on-error", status=3)
         self.assertEqual(self.numbers(), "E1 E0")
-        self.assertEqual(re.findall(r"(E\d) overtakes.*ORDER/1.*line 2", self.put(data, status=3)), ["E4"])
+        self.assertEqual(re.findall(r"(E\d) is refused too", self.put(data, status=3)), ["E4", "E5"])
+        self.assertEqual(self.numbers(), "E1 E0 E3")
 
     def test_put_stores_or_refuses_each_line_from_a_pipe_without_waiting_for_the_end_of_input(self):
-        put = self.start_put()
+        put = self.start_put("--skip-errors")
         put.stdin.write('{"event_no":\n')
         self.assertIn("line 1: ", put.stderr.readline())
         for number, indent in enumerate([None, 2]):
@@ -279,7 +281,7 @@ class Input(unittest.TestCase):
     def test_an_event_with_too_many_keys_is_refused(self):
         keys = {f"k{number}": 1 for number in range(100000)}
         cloudevent = {"specversion": "1.0", "id": "1", "source": "s", "type": "t"}
-        said = self.put(lines(keys, {**cloudevent, **keys}), status=3)
+        said = self.put(lines(keys, {**cloudevent, **keys}), "--skip-errors", status=3)
         self.assertRegex(said, "line 1: unknown key 'k0'.*\nline 2: more than 20000 attributes")
 
 

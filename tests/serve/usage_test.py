@@ -114,7 +114,8 @@ class UsageTest(unittest.TestCase):
             path.write_bytes(gzip.compress(begin) + mebibyte * 10_240 + b"damaged")
             self.assertRegex(self.call("put", path, status=3).stderr, "nothing is stored: .*far longer than any event")
         path.write_bytes(gzip.compress(line) + (mebibyte * 9 + gzip.compress(b"\n" + line)) * 6)
-        self.assertIn("1 inserted, 6 duplicates, 0 conflicts, 6 refused", self.call("put", path, status=3).stderr)
+        self.assertIn("1 inserted, 6 duplicates, 0 conflicts, 6 refused",
+                      self.call("put", "--skip-errors", path, status=3).stderr)
 
 
 if __name__ == "__main__":

@@ -19,6 +19,8 @@ struct AppenderOptions {
   Duration linger{0};  ///< how long a transaction waits for company; 0: whatever came while the last one committed
   Limits limits{};
   std::size_t max_queue_bytes{0};  ///< as max_queue, for payloads and headers; 0: queue_budget() of memory_budget.hpp
+  /// In a call of try_submit(), the events behind a refused one of their aggregate are refused too.
+  bool refusal_blocks{true};
 };
 
 /// What became of an event, or what append() would throw. A conflict is a result here.

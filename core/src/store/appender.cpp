@@ -8,6 +8,7 @@
 
 #include "base/utf8.hpp"
 #include "waybill/detail/checked_event.hpp"
+#include "waybill/detail/ordered_append.hpp"
 #include "waybill/detail/store_requests.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/memory_budget.hpp"
@@ -18,11 +19,15 @@ namespace {
 struct Waiting {
   detail::CheckedEvent event;
   std::function<void(AppendAnswer)> answer;
-  bool joined{false};  ///< goes into the same transaction as the one in front of it
+  bool joined{false};                       ///< goes into the same transaction as the one in front of it
+  detail::RefusedEvents* refused{nullptr};  ///< It belongs to the event's group, which `answer` keeps alive.
 };
 
 /// The answers of events that were given together.
 struct Group {
+  explicit Group(detail::Blocking blocking) : refused(blocking) {}
+
+  detail::RefusedEvents refused;  ///< These are the events that the store has refused.
   std::vector<AppendAnswer> answers;
   std::size_t missing{0};
   std::function<void(std::vector<AppendAnswer>)> answered;
@@ -46,10 +51,6 @@ detail::CheckedEvent checked_or_named(NewEvent event, const Limits& limits) {
   }
 }
 
-void fail(std::span<Waiting> waiting, const std::exception_ptr& error) {
-  for (Waiting& one : waiting) one.answer(error);
-}
-
 }  // namespace
 
 struct Appender::Impl {
@@ -71,7 +72,10 @@ struct Appender::Impl {
     queue_bytes += queued_size(queue.back().event.get());
   }
   [[nodiscard]] std::vector<Waiting> take_batch();
-  bool write(std::span<const NewEvent> events, std::span<Waiting> waiting);
+  [[nodiscard]] detail::Blocking blocking() const {
+    return options.refusal_blocks ? detail::Blocking::aggregate : detail::Blocking::none;
+  }
+  void write(std::span<const NewEvent> events, std::span<Waiting> waiting);
   void run();
 };
 
@@ -91,28 +95,15 @@ std::vector<Waiting> Appender::Impl::take_batch() {
   return batch;
 }
 
-/// False when the store failed. What only the store can find wrong with an event must not fail its neighbours: the
-/// batch is halved until the event stands alone.
-bool Appender::Impl::write(std::span<const NewEvent> events, std::span<Waiting> waiting) {
+void Appender::Impl::write(std::span<const NewEvent> events, std::span<Waiting> waiting) {
+  std::size_t answered = 0;
   try {
-    std::vector<AppendResult> results = repository->append(events);
-    for (std::size_t at = 0; at < waiting.size(); ++at) waiting[at].answer(std::move(results[at]));
-    return true;
-  } catch (const StorageError& error) {
-    const bool blames_event = error.code() == ErrorCode::invalid;
-    if (!blames_event || events.size() == 1) {
-      fail(waiting, std::current_exception());
-      return blames_event;
-    }
+    detail::append_in_order(*repository,
+                            {events, blocking(), [&](std::size_t at) { return waiting[at].refused; },
+                             [&](std::size_t, AppendAnswer answer) { waiting[answered++].answer(std::move(answer)); }});
   } catch (...) {
-    fail(waiting, std::current_exception());
-    return false;
+    for (Waiting& one : waiting.subspan(answered)) one.answer(std::current_exception());
   }
-  const std::size_t half = events.size() / 2;
-  if (write(events.first(half), waiting.first(half))) return write(events.subspan(half), waiting.subspan(half));
-  fail(waiting.subspan(half), std::make_exception_ptr(StorageError(
-                                  ErrorCode::busy, "append: the store failed at the events in front; try again")));
-  return false;
 }
 
 void Appender::Impl::run() {
@@ -168,16 +159,22 @@ std::future<AppendResult> Appender::submit(NewEvent event) {
 }
 
 bool Appender::try_submit(std::vector<NewEvent> events, std::function<void(std::vector<AppendAnswer>)> answered) {
-  const auto group = std::make_shared<Group>();
+  const auto group = std::make_shared<Group>(impl_->blocking());
   group->answers.resize(events.size());
   group->answered = std::move(answered);
   std::vector<Waiting> taken;
+  detail::RefusedEvents invalid(impl_->blocking());
   for (std::size_t at = 0; at < events.size(); ++at) {
     try {
+      // An event's own fault is told first, so that the writer can correct all at once.
       detail::CheckedEvent checked(std::move(events[at]), impl_->options.limits);
-      taken.push_back({std::move(checked), [group, at](AppendAnswer answer) { group->set(at, std::move(answer)); },
-                       !taken.empty()});
+      if (invalid.blocks(checked.get()))
+        group->answers[at] = std::make_exception_ptr(detail::BlockedEvent{});
+      else
+        taken.push_back({std::move(checked), [group, at](AppendAnswer answer) { group->set(at, std::move(answer)); },
+                         !taken.empty(), events.size() > 1 ? &group->refused : nullptr});
     } catch (const InvalidEvent&) {
+      invalid.add(events[at]);  // It was not moved from.
       group->answers[at] = std::current_exception();
     }
   }

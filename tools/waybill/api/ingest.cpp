@@ -11,6 +11,7 @@
 #include "output/text.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/detail/ordered_append.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
@@ -135,6 +136,9 @@ void settle(Result& result, const AppendAnswer& appended) {
         result.message = outcome.difference + " differs from the event that is stored under this number";
         break;
     }
+  } catch (const detail::BlockedEvent& error) {
+    result.status = "blocked";
+    result.message = error.what();
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::invalid) throw;
     result.message = error.what();
@@ -182,7 +186,6 @@ HttpResponse too_many_wait() {
 /// The events of one request on their way into the store.
 struct Intake {
   std::vector<Result> results;
-  std::vector<std::size_t> readable;  ///< which of the results have an answer
   std::vector<AppendAnswer> answers;
   input::Warnings warnings;
   bool wants_no_results{false};  ///< The request has `Prefer: return=minimal` (RFC 7240).
@@ -240,9 +243,9 @@ std::shared_ptr<Intake> take(const Context& context, const HttpRequest& request,
     for (const std::string& warning : item.warnings) intake->warnings.push_back(to_string(item.place) + ": " + warning);
     Result& result = intake->results.emplace_back();
     result.message = std::move(item.refusal);
-    if (!result.message.empty()) return;
+    // Without a number the appender refuses the event too, and so learns which aggregate it blocks.
+    if (!result.message.empty()) item.event.event_no.clear();
     result.event_no = item.event.event_no;
-    intake->readable.push_back(intake->results.size() - 1);
     events.push_back(std::move(item.event));
   });
   auto keep = [intake, written = std::move(written)](std::vector<AppendAnswer> answers) {
@@ -260,7 +263,8 @@ bool is_stored(const Result& result) {
 
 HttpResponse answer(Intake& intake) {
   std::vector<Result>& results = intake.results;
-  for (std::size_t at = 0; at < intake.readable.size(); ++at) settle(results[intake.readable[at]], intake.answers[at]);
+  for (std::size_t at = 0; at < results.size(); ++at)
+    if (results[at].message.empty()) settle(results[at], intake.answers[at]);
   HttpResponse response{204, ""};
   if (!intake.wants_no_results || !std::all_of(results.begin(), results.end(), is_stored))
     response = results.size() == 1 ? answer_one(results.front()) : answer_many(results);

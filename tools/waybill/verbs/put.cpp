@@ -3,7 +3,8 @@
 // An EventReader turns the input into items, each of which is an event or the reason why a record is refused. PutJob
 // reports the refused ones, and collects the events in a batch that flush() appends in one call. For each event the
 // store answers: inserted, duplicate (it has the same event already), cancelled (it has, and will not send it) or
-// conflict (it has another event with that number).
+// conflict (it has another event with that number). An event that is not stored blocks the later ones of its aggregate
+// (ordered_append.hpp).
 //
 // What has been read from a pipe is nowhere else, so the batch is also written when the pipe rests, and a signal takes
 // effect only after that.
@@ -13,10 +14,9 @@
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdio>
-#include <map>
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <optional>
-#include <set>
 #include <system_error>
 #include <utility>
 
@@ -26,7 +26,7 @@
 #include "session.hpp"
 #include "verb.hpp"
 #include "verbs/deferred_stop.hpp"
-#include "waybill/detail/store_requests.hpp"
+#include "waybill/detail/ordered_append.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/detail/encoding.hpp"
@@ -43,9 +43,10 @@ with a header; UTF-8 or UTF-16; plain or gzip. The file type is detected, and so
   --format cloudevents  CloudEvents 1.0, structured; a subject "TYPE/ID" names the aggregate. An event whose id is
                         taken by another sender is stored under a different event number
 
-A bad line is reported as "line N: reason" and skipped. An event that is there already with the same content is a
-duplicate, which is fine: the same input may be put again after a failure. Nothing is stored from a file that is refused
-as a whole, because it is truncated or can be read in two ways (see --backslash).
+A bad line is reported as "line N: reason". If a dead event holds up its aggregate in this store, the later events of
+that line's aggregate are refused too, and `put` stops at a line whose aggregate it can't tell. An event that is there
+already with the same content is a duplicate, so the corrected input may be put again. Nothing is stored from a file
+that is refused as a whole, because it is truncated or can be read in two ways (see --backslash).
 
 Lines from a pipe that stays open are stored as they come. At SIGINT, SIGTERM or SIGHUP, those that are in the pipe are
 stored first.
@@ -72,6 +73,7 @@ struct PutOptions {
   std::string backslash_mode{"auto"};
   bool decode_payload{false};
   bool stop_on_error{false};
+  bool skip_errors{false};
   std::size_t batch_size{100};
 };
 
@@ -83,59 +85,15 @@ struct PutCounts {
   std::uint64_t refused{0};
 };
 
-/// Says where an event is in the input.
-struct InputLocation {
-  input::Place place;
-  std::uint64_t ordinal{0};  ///< from 1
-};
+using waybill::detail::Blocking;
 
-/// Finds out when skipping a bad line breaks the order of an aggregate's events, so that `put` can warn. An event that
-/// was not stored leaves a gap: if it is mended and put again, it will come after the later events of its aggregate.
-/// The tracker keeps each aggregate's first gap. A gap whose aggregate is unknown, or too much to remember, counts for
-/// all.
-class OrderingGapTracker {
- public:
-  void add(const NewEvent& missing, const InputLocation& entry) {
-    const std::size_t bytes = missing.aggregate_type.size() + missing.aggregate_id.size();
-    if (missing.aggregate_type.empty() || missing.aggregate_id.empty() || bytes > kMaxAggregateBytes ||
-        gaps_.size() == kMaxGaps) {
-      if (!gap_of_unknown_aggregate_) gap_of_unknown_aggregate_ = Gap{entry};
-      return;
-    }
-    Gap& gap = gaps_.try_emplace({missing.aggregate_type, missing.aggregate_id}, Gap{entry}).first->second;
-    if (entry.ordinal < gap.location.ordinal) gap.location = entry;  // a conflict shows only when its batch is written
-  }
-
-  /// Returns the words of a warning if this stored event is the first to come after a gap, and otherwise nullopt.
-  [[nodiscard]] std::optional<std::string> describe_overtaken_event(const NewEvent& stored,
-                                                                    const InputLocation& entry) {
-    const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
-    if (found != gaps_.end() && found->second.is_first_overtaken_by(entry))
-      return "overtakes the event of " + stored.aggregate_type + "/" + stored.aggregate_id + " that was not stored (" +
-             to_string(found->second.location.place) + ")";
-    if (gap_of_unknown_aggregate_ && gap_of_unknown_aggregate_->is_first_overtaken_by(entry))
-      return "and later ones may overtake what was not stored (" +
-             to_string(gap_of_unknown_aggregate_->location.place) + ")";
-    return std::nullopt;
-  }
-
- private:
-  // These bound the memory.
-  static constexpr std::size_t kMaxGaps = 10'000;
-  static constexpr std::size_t kMaxAggregateBytes = 512;
-
-  struct Gap {
-    InputLocation location;
-    bool is_reported{false};
-
-    bool is_first_overtaken_by(const InputLocation& stored) {
-      return stored.ordinal > location.ordinal && !std::exchange(is_reported, true);
-    }
-  };
-
-  std::map<std::pair<std::string, std::string>, Gap> gaps_;
-  std::optional<Gap> gap_of_unknown_aggregate_;  ///< Only the first such gap is kept.
-};
+Blocking blocking_of(const PutOptions& options, IEventRepository& store) {
+  if (options.stop_on_error && options.skip_errors)
+    throw ConfigError("--stop-on-error and --skip-errors can't be used together");
+  if (options.stop_on_error) return Blocking::all;
+  const bool blocks = !options.skip_errors && dead_event_blocks(read_rules(store), store.store_traits());
+  return blocks ? Blocking::aggregate : Blocking::none;
+}
 
 /// Reads the input of one run and appends it in batches.
 class PutJob {
@@ -154,11 +112,11 @@ class PutJob {
   [[nodiscard]] input::ReadOptions read_options() const;
   void read_all();
   void process_input_item(input::Item& item);
-  [[nodiscard]] bool may_conflict(const NewEvent& event);
-  void report_rejected_event(const NewEvent& event, const InputLocation& entry, const std::string& reason);
+  void report_refusal(const input::Place& place, const std::string& reason);
+  void report_blocked_event(const NewEvent& event, const input::Place& place);
   void warn(const std::string& warning);
   void flush();
-  void append_one_by_one();
+  void record_answer(std::size_t index, const AppendAnswer& answer);
   void record_append_result(std::size_t index, const AppendResult& result);
   void show_progress(std::uint64_t line);
   void clear_progress();
@@ -176,9 +134,10 @@ class PutJob {
   std::unique_ptr<input::EventReader> reader_;
   std::uint64_t entries_read_{0};
   waybill::detail::CheckedBatch batch_;
-  std::vector<InputLocation> batch_locations_;    ///< where each event of the batch came from
-  std::set<std::string> event_numbers_in_batch_;  ///< It is used only with --stop-on-error.
-  OrderingGapTracker gaps_;
+  std::vector<input::Place> batch_places_;  ///< where each event of the batch came from
+  std::size_t answered_{0};                 ///< The store has answered for so many events of the batch.
+  Blocking blocking_{blocking_of(options_, *repository_)};
+  waybill::detail::RefusedEvents refused_{blocking_};
   std::optional<input::Place> stopped_at_;  ///< where the run has ended early
   std::size_t batch_bytes_{0};
   PutCounts counts_;
@@ -200,12 +159,17 @@ input::ReadOptions PutJob::read_options() const {
   return options;
 }
 
-/// Reports an event that is not stored.
-void PutJob::report_rejected_event(const NewEvent& event, const InputLocation& entry, const std::string& reason) {
+/// Reports an event that is not stored, and that `refused_` has already.
+void PutJob::report_refusal(const input::Place& place, const std::string& reason) {
   clear_progress();
-  std::fprintf(stderr, "%s: %s\n", to_string(entry.place).c_str(), printable_line(reason).c_str());
-  gaps_.add(event, entry);
-  if (options_.stop_on_error && !stopped_at_) stopped_at_ = entry.place;
+  std::fprintf(stderr, "%s: %s\n", to_string(place).c_str(), printable_line(reason).c_str());
+  if (refused_.blocks_all() && !stopped_at_) stopped_at_ = place;
+}
+
+void PutJob::report_blocked_event(const NewEvent& event, const input::Place& place) {
+  if (stopped_at_) return;
+  ++counts_.refused;
+  report_refusal(place, "event " + event.event_no + " " + waybill::detail::BlockedEvent{}.what());
 }
 
 void PutJob::warn(const std::string& warning) {
@@ -213,29 +177,23 @@ void PutJob::warn(const std::string& warning) {
   session_.tell("warning: " + warning);
 }
 
-/// Returns whether the event's number is in the batch already, or is stored with other content. With --stop-on-error
-/// such an event has to end its batch, because the store would insert the events after a conflict all the same.
-bool PutJob::may_conflict(const NewEvent& event) {
-  if (!event_numbers_in_batch_.insert(event.event_no).second) return true;
-  const auto stored = repository_->find(event.event_no);
-  return stored && repetition_of(*stored, event).status == AppendStatus::conflict;
-}
-
 void PutJob::process_input_item(input::Item& item) {
-  const InputLocation entry{item.place, ++entries_read_};
+  ++entries_read_;
   for (const std::string& warning : item.warnings) warn(warning + " (first in " + to_string(item.place) + ")");
+  const NewEvent& event = item.checked ? item.checked->get() : item.event;
   if (!item.refusal.empty()) {
-    // Write the earlier events first. One of them may conflict, and then the run stops there instead.
-    if (options_.stop_on_error) flush();
+    // The earlier events are written first, because this one must not block them.
+    if (blocking_ != Blocking::none && !refused_.blocks(event)) flush();
     if (stopped_at_) return;
     ++counts_.refused;
-    return report_rejected_event(item.checked ? item.checked->get() : item.event, entry, item.refusal);
+    refused_.add(event);
+    return report_refusal(item.place, item.refusal);
   }
+  if (refused_.blocks(event)) return report_blocked_event(event, item.place);
   batch_bytes_ += item.bytes;
   batch_.add(std::move(item.checked).value());
-  batch_locations_.push_back(entry);
-  const bool is_full = batch_locations_.size() >= options_.batch_size || batch_bytes_ >= kMaxBatchBytes;
-  if (is_full || (options_.stop_on_error && may_conflict(batch_.events().back()))) flush();
+  batch_places_.push_back(item.place);
+  if (batch_places_.size() >= options_.batch_size || batch_bytes_ >= kMaxBatchBytes) flush();
 }
 
 void PutJob::read_all() {
@@ -266,22 +224,20 @@ void PutJob::read_all() {
 
 void PutJob::record_append_result(std::size_t index, const AppendResult& result) {
   const NewEvent& event = batch_.events()[index];
-  const InputLocation& entry = batch_locations_[index];
+  const input::Place& place = batch_places_[index];
   switch (result.status) {
     case AppendStatus::inserted:
       ++counts_.inserted;
-      if (const auto gap = gaps_.describe_overtaken_event(event, entry))
-        warn("event " + event.event_no + " " + *gap + "; --stop-on-error keeps the order");
       if (const auto number = renumbered_as(result)) {
         clear_progress();
-        session_.tell("event " + event.event_no + " of line " + std::to_string(entry.place.line) + " is stored as " +
+        session_.tell("event " + event.event_no + " of line " + std::to_string(place.line) + " is stored as " +
                       *number + ": another sender has its number");
       }
       break;
     case AppendStatus::cancelled:
       ++counts_.cancelled;
       clear_progress();
-      session_.tell("event " + event.event_no + " of line " + std::to_string(entry.place.line) +
+      session_.tell("event " + event.event_no + " of line " + std::to_string(place.line) +
                     " was cancelled, and will not be sent; to send it, give it another number");
       break;
     case AppendStatus::duplicate:
@@ -289,10 +245,25 @@ void PutJob::record_append_result(std::size_t index, const AppendResult& result)
       break;
     case AppendStatus::conflict:
       ++counts_.conflicts;
-      report_rejected_event(
-          event, entry,
-          "event " + event.event_no + " conflicts with the stored one: " + result.difference + " differs");
+      report_refusal(place,
+                     "event " + event.event_no + " conflicts with the stored one: " + result.difference + " differs");
       break;
+  }
+}
+
+void PutJob::record_answer(std::size_t index, const AppendAnswer& answer) {
+  answered_ = index + 1;
+  if (const auto* result = std::get_if<AppendResult>(&answer)) return record_append_result(index, *result);
+  try {
+    std::rethrow_exception(std::get<std::exception_ptr>(answer));
+  } catch (const waybill::detail::BlockedEvent&) {
+    report_blocked_event(batch_.events()[index], batch_places_[index]);
+  } catch (const InvalidEvent& error) {  // The store has a limit that it does not declare.
+    ++counts_.refused;
+    report_refusal(batch_places_[index], error.what());
+  } catch (const StorageError&) {
+    answered_ = index;
+    throw;
   }
 }
 
@@ -300,32 +271,12 @@ void PutJob::flush() {
   if (batch_.events().empty()) return;
   // While this guard lives, the store does not validate the batch's events a second time.
   const waybill::detail::CheckedBatch::Proof proof(batch_);
-  try {
-    const auto results = repository_->append(batch_.events());
-    for (std::size_t index = 0; index < results.size(); ++index) record_append_result(index, results[index]);
-  } catch (const InvalidEvent&) {
-    append_one_by_one();  // The store has a limit that it does not declare, and the good lines must get in.
-  }
+  waybill::detail::append_in_order(*repository_, {batch_.events(), blocking_, [this](std::size_t) { return &refused_; },
+                                                  std::bind_front(&PutJob::record_answer, this)});
   batch_.clear();
-  batch_locations_.clear();
-  event_numbers_in_batch_.clear();
+  batch_places_.clear();
+  answered_ = 0;
   batch_bytes_ = 0;
-}
-
-void PutJob::append_one_by_one() {
-  for (std::size_t index = 0; index < batch_.events().size() && !stopped_at_; ++index) {
-    try {
-      const auto results = repository_->append(batch_.events().subspan(index, 1));
-      record_append_result(index, results.front());
-    } catch (const InvalidEvent& error) {
-      ++counts_.refused;
-      report_rejected_event(batch_.events()[index], batch_locations_[index], error.what());
-    } catch (const StorageError&) {
-      batch_locations_.erase(batch_locations_.begin(),
-                             batch_locations_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
-      throw;
-    }
-  }
 }
 
 void PutJob::show_progress(std::uint64_t line) {
@@ -361,13 +312,12 @@ void PutJob::print_json() const {
                           {"resume_line", stopped_at_ ? stopped_at_->line : 0, stopped_at_.has_value()}}));
 }
 
-/// Says where to resume after the store has failed. `batch_locations_` has the events that are not known to be written,
-/// and all before them are.
+/// Says where to resume after the store has failed: at the first event of the batch that is not known to be written.
 int PutJob::report_store_failure(const StorageError& error) {
   clear_progress();
-  stopped_at_ = batch_locations_.front().place;
+  stopped_at_ = batch_places_.at(answered_);
   print_json();
-  const std::string line = std::to_string(batch_locations_.front().place.line);
+  const std::string line = std::to_string(stopped_at_->line);
   const std::string advice = reader_->is_lines()
                                  ? "go on from line " + line + ", as with: tail -n +" + line + " FILE | waybill put ..."
                                  : "put the same input again: what is stored counts as duplicate";
@@ -412,7 +362,7 @@ int PutJob::run() {
       throw;
     }
   } catch (const StorageError& error) {
-    if (batch_locations_.empty()) throw;
+    if (batch_places_.empty()) throw;
     return report_store_failure(error);
   } catch (const input::FormError& error) {
     return report_refused_input(error);
@@ -448,6 +398,8 @@ Action define_put(CLI::App& app, Session& session) {
                "a payload that is a string with JSON in it becomes that JSON");
   app.add_flag("--stop-on-error", options->stop_on_error,
                "stop at the first line that is invalid, or whose event number is stored with other content");
+  app.add_flag("--skip-errors", options->skip_errors,
+               "store the events behind such a line, even if they then come before its corrected event");
   add_count(app, "--batch", options->batch_size, "events in one transaction", {1, 10000});
   session.add_otlp_option(app);
   app.footer(kPutExamples);

@@ -153,7 +153,8 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   const StoreRules rules = read_rules(*appending);
   // This logs where the flags and the rules differ.
   (void)retention_by(rules, arguments.maintenance.retention, arguments.rules_set_by_flags, session.log());
-  Appender appender{std::move(appending), {.limits = traits.limits}};
+  Appender appender{std::move(appending),
+                    {.limits = traits.limits, .refusal_blocks = dead_event_blocks(rules, traits)}};
   server::StorePool stores{open};
   const Url url = session.store_url();
   server::StoreFigures figures(open, store_file(url), session.log(), server::StoreFigures::Memory::store,
