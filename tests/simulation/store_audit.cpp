@@ -43,6 +43,12 @@ void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendR
     if (known != nullptr)
       expected = known->status == Status::cancelled ? AppendStatus::cancelled : AppendStatus::duplicate;
     if (known != nullptr && !same_content(known->given, event)) expected = AppendStatus::conflict;
+    // The row keeps only one due time. If that was moved, and by its last change the given one is still to come (it was
+    // sent early, or the clock was set back), the store can't tell a repeat from a new schedule, and must not swallow
+    // it.
+    if (known != nullptr && result.difference == "next_retry_time" && known->due != event.next_retry_time &&
+        event.next_retry_time > known->changed)
+      expected = AppendStatus::conflict;
     demand(result.status == expected, "append", [&] { return event.event_no + ": the wrong answer"; });
     if (known != nullptr) {
       demand(result.id == known->id, "append", [&] { return event.event_no + " has another id than before"; });

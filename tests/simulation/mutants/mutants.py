@@ -236,7 +236,7 @@ MUTANTS = [
            code=[(LANE, ".prefetch_horizon = ", ".prefetch_horizon = (MUTANT ? 100 : 1) * ")]),
     Mutant("recovery rests until the clock is where it was", "recovery", seed=4280, among=CLOCK_STEPS,
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
-    Mutant("a route stays shut until the clock is where it was", "drain", seed=65971,
+    Mutant("a route stays shut until the clock is where it was", "drain", seed=176439,
            among=f"{CLOCK_STEPS} && !first.receiver.outages.empty()",
            code=[("core/src/flow/gate.cpp", "behind > kMaxClockSkewBetweenWorkers",
                   "!MUTANT && behind > kMaxClockSkewBetweenWorkers")]),
