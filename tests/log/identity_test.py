@@ -73,7 +73,7 @@ class Identity(ShardCase):
         self.insert([1, 2], note="x" * 3000)
         self.insert([3, 4, 5])
         self.assertEqual(self.drained(MEMORY + SMALL, slot="memory", status=1), [3])
-        self.assertEqual(self.drained(FILE + SMALL, slot="sqlite"), [3])
+        self.assertEqual(self.drained(FILE + SMALL, slot="sqlite", status=3), [3])
         self.waybill("retry", "--store", FILE + SMALL, "E00001")
         self.assertEqual(self.drained(FILE + SMALL, slot="sqlite"), [1, 4])
         for store, status in (FILE + SMALL, 3), (FILE, 0):

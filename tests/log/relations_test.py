@@ -152,7 +152,7 @@ class Children(Case):
         self.sql(row(1))
         self.assertLessEqual({"log-column-list", "log-row-filter"}, self.doctor(2).keys())
         self.sql("ALTER PUBLICATION theirs SET TABLE outboxevent")
-        self.assertEqual(self.drain(), [])
+        self.assertEqual(self.drain(status=3), [])
         self.assertIn("the log lacks the column payload", self.said)
 
 

@@ -4,6 +4,7 @@
 #include "mysql/blocked_init.hpp"
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/proxy.hpp"
+#include "mysql/seed_statements.hpp"
 #include "mysql/statement_trace.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
@@ -178,7 +179,8 @@ class Tour : protected OnPrivateServers {
     (void)restore(server.new_database(false), file);
   }
 
-  /// A store with subscriptions moves to another zone, and a table has a number for a time.
+  /// A store with subscriptions moves to another zone, a table has a number for a time, and another takes the
+  /// server's zone.
   void use_other_times() {
     MysqlOptions zoned = server.new_database();
     REQUIRE(Subscriptions(*open_mysql(zoned)).add({.name = "first", .to = "test:"}));
@@ -189,6 +191,10 @@ class Tour : protected OnPrivateServers {
     zoned.mode = OpenMode::create;
     zoned.table = shop_table();
     (void)open_mysql(zoned);
+    MysqlOptions made_by_application = server.new_database(false);
+    (void)value_of(made_by_application, std::string(seed::kOutboxTable));
+    made_by_application.mode = OpenMode::create;
+    (void)open_mysql(made_by_application);
   }
 
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
