@@ -48,6 +48,7 @@ endif()
 
 if(WAYBILL_WITH_ZMQ)
   target_sources(waybill_transports_tests PRIVATE
+    zmq_ack_subscriber_test.cpp
     zmq_ack_test.cpp
     zmq_ack_wire_test.cpp
     zmq_fixture.cpp
@@ -55,12 +56,17 @@ if(WAYBILL_WITH_ZMQ)
     zmq_guard_test.cpp
     zmq_handover_test.cpp
     zmq_held_test.cpp
+    zmq_messages_test.cpp
+    zmq_options_test.cpp
     zmq_pub_test.cpp
+    zmq_replay_test.cpp
     zmq_slow_name_test.cpp
+    zmq_sockets_test.cpp
     zmq_stream_test.cpp
     zmq_subscriber_test.cpp
     zmq_flood_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_ZMQ=1)
+  target_include_directories(waybill_transports_tests PRIVATE "${PROJECT_SOURCE_DIR}/transports/src")
   target_link_libraries(waybill_transports_tests PRIVATE PkgConfig::WAYBILL_ZMQ ${CMAKE_DL_LIBS})
 endif()
 

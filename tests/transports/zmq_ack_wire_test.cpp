@@ -1,40 +1,16 @@
-// zmq+ack, each side against a bare socket: what counts as an acknowledgement, and what gets one.
+// A relay of zmq+ack against bare sockets: what it sends, and what counts as an acknowledgement.
 
 #include <future>
 #include <nlohmann/json.hpp>
-#include <set>
-#include <zmq_addon.hpp>
 
 #include "transports/played_window.hpp"
 #include "transports/zmq_ack_bed.hpp"
+#include "transports/zmq_bare_socket.hpp"
 
 namespace waybill::test {
 namespace {
 
 using namespace std::chrono_literals;
-using WireTexts = std::vector<std::string>;
-
-class BareSocket {
- public:
-  explicit BareSocket(zmq::socket_type type) : socket(context, type) {
-    socket.set(zmq::sockopt::linger, 0);
-    socket.set(zmq::sockopt::rcvtimeo, 20);
-  }
-  void say(const WireTexts& texts) {
-    zmq::multipart_t frames;
-    for (const std::string& text : texts) frames.addstr(text);
-    REQUIRE(frames.send(socket));
-  }
-  /// Empty: nothing came.
-  WireTexts next() {
-    WireTexts texts;
-    for (const zmq::message_t& frame : zmq::multipart_t(socket)) texts.push_back(frame.to_string());
-    return texts;
-  }
-
-  zmq::context_t context;
-  zmq::socket_t socket;
-};
 
 /// A subscriber that acknowledges what the test says. Without a name it never says hello.
 class BareMember : public BareSocket {
@@ -259,144 +235,89 @@ TEST_CASE("too few subscribers for the quorum count as an outage, and names must
   CHECK(bed.transport->deliver(sample_events(1), kBudget).at(0).kind == Outcome::Kind::unavailable);
 }
 
-/// A relay that sends what the test says, and a real subscriber of it.
-class BareRelay : public BareSocket {
- protected:
-  using Acks = std::set<std::string>;
+TEST_CASE("a subscriber that reconnects often while nothing is sent still has time for the next event") {
+  AckBed bed({"a"}, 0, never_resent());
+  for (int count = 0; count < 7; ++count) BareMember{bed, "a"}.sync();
+  BareMember member(bed, "a");
+  auto signs = offer_batch(bed, 1);
+  member.get(1);
+  CHECK(signs.wait_for(800ms) == std::future_status::timeout);
+  member.ack(1, 1);
+  CHECK(signs.get() == "+");
+}
 
-  BareRelay() : BareSocket(zmq::socket_type::router) {
-    socket.bind(endpoint);
-    options.name = "a";
-    callbacks.event = [this](const ReceivedEvent& event) {
-      if (event.event_no == unwanted) throw std::runtime_error("not this one");
-      taken.push_back(event.event_no);
-    };
-    callbacks.progress = [this](const Bookmark&) {
-      if (!can_keep) throw std::runtime_error("not kept");
-    };
-    subscriber = make_subscriber("zmq+ack+" + endpoint, options, callbacks);
-    run_until([&] { return !identities.empty(); });
+/// A subscriber into whose socket only one message fits.
+class NarrowMember : public BareSocket {
+ public:
+  explicit NarrowMember(const AckBed& bed) : BareSocket(zmq::socket_type::dealer) {
+    socket.set(zmq::sockopt::rcvhwm, 1);
+    socket.connect(bed.url().substr(std::string_view("zmq+ack+").size()));
+    say({R"({"type":"hello","name":"a"})"});
+    REQUIRE(hear().front() == "welcome");
   }
-
-  /// The event's number is its epoch and sequence.
-  static std::string attributes(const std::string& epoch, int sequence) {
-    return nlohmann::json{
-        {"id", epoch + std::to_string(sequence)}, {"epoch", epoch}, {"sequence", sequence}, {"position", "1.1"}}
-        .dump();
-  }
-  void send_event(const std::string& epoch, int sequence) {
-    say({identities.back(), "event", "topic", attributes(epoch, sequence), "{}"});
-  }
-  void run_until(const std::function<bool()>& done) {
-    const bool happened = eventually([&] {
-      for (WireTexts texts = next(); !texts.empty(); texts = next()) note(texts);
-      try {
-        subscriber->poll(1ms);
-      } catch (const std::runtime_error&) {
-        ++thrown;
-      }
-      return done();
-    });
-    REQUIRE(happened);
-  }
-
-  TempDir dir;
-  std::string endpoint{"ipc://" + (dir.path() / "ack").string()};
-  SubscriberOptions options;
-  SubscriberCallbacks callbacks;
-  std::unique_ptr<Subscriber> subscriber;
-  std::string unwanted;
-  bool can_keep{true};
-  int thrown{0};
-  WireTexts taken;
-  WireTexts identities;
-  Acks acknowledged;
-
- private:
-  void note(const WireTexts& texts) {
-    if (std::find(identities.begin(), identities.end(), texts[0]) == identities.end()) identities.push_back(texts[0]);
-    const auto message = nlohmann::json::parse(texts.at(1));
-    if (message.at("type") != "ack") return;
-    for (int sequence = message.at("from"); sequence <= message.at("upto").get<int>(); ++sequence)
-      acknowledged.insert(message.at("epoch").get<std::string>() + std::to_string(sequence));
+  /// Acknowledges the next event, and returns its sequence.
+  int take() {
+    const auto event = nlohmann::json::parse(hear().at(2));
+    const int sequence = event.at("sequence");
+    say({nlohmann::json{{"type", "ack"}, {"epoch", event.at("epoch")}, {"from", sequence}, {"upto", sequence}}.dump()});
+    return sequence;
   }
 };
 
-TEST_CASE_METHOD(BareRelay, "a subscriber acks exactly the received events, across gaps and epoch changes") {
-  // Many of each: a range also ends when it has waited for some milliseconds.
-  for (int first = 1; first < 80; first += 4) {
-    send_event("x", first);
-    send_event("x", first + 2);
-    send_event("x", first + 3);
-    send_event("y", first + 4);
-  }
-  run_until([&] { return acknowledged.contains("y81"); });
-  CHECK(taken.size() == 80);
-  CHECK(acknowledged == Acks(taken.begin(), taken.end()));
+TEST_CASE("events that find hwm_bytes used up wait their turn, and copies of them don't pile up") {
+  ZmqAckOptions options;
+  options.resend = GENERATE(as<Duration>{}, 1h, 10ms);
+  options.high_water_bytes = 1U << 20U;
+  const int count = options.resend == 1h ? 12 : 1;
+  AckBed bed({"a"}, 0, options);
+  NarrowMember member(bed);
+  auto outcomes = std::async(std::launch::async, [&] {
+    return bed.transport->deliver(sample_events(std::size_t(count), '"' + std::string(1U << 20U, 'x') + '"'), kBudget);
+  });
+  std::this_thread::sleep_for(700ms);
+  for (int sequence = 1; sequence <= count; ++sequence) CHECK(member.take() == sequence);
+  CHECK(kinds(outcomes.get()) == std::vector(std::size_t(count), kDelivered));
+  int copies = 0;
+  while (!member.next().empty()) ++copies;
+  CHECK(copies < 12);
 }
 
-TEST_CASE_METHOD(BareRelay, "a subscriber neither takes nor acknowledges what is malformed") {
-  const std::string to = identities.back();
-  say({to, "welcome", "", "{}"});
-  send_event("x", 0);
-  send_event("x", -1);
-  send_event("", 1);
-  say({to, "event", "topic", "no JSON", "{}"});
-  say({to, "event", "topic", attributes("x", 2)});
-  say({to, "event", "topic", attributes("x", 3), "{}", "more"});
-  say({to, "other", "topic", attributes("x", 4), "{}"});
-  say({to, "error", "", "{}", "more"});
-  send_event("x", 5);
-  run_until([&] { return acknowledged.contains("x5"); });
-  CHECK(taken == WireTexts{"x5"});
-  CHECK(acknowledged == Acks{"x5"});
-  CHECK(subscriber->stats().malformed == 8);
+TEST_CASE("a subscriber that only says hello makes no progress, and so costs an attempt") {
+  AckBed bed({"a"}, 0, never_resent());
+  const BareMember member(bed, "a");
+  CHECK(bed.transport->deliver(sample_events(1), 400ms).front().kind == Outcome::Kind::retry);
 }
 
-TEST_CASE_METHOD(BareRelay,
-                 "a subscriber whose handler throws acknowledges the earlier events, but not the later ones") {
-  unwanted = "x4";
-  for (int sequence = 1; sequence <= 5; ++sequence) send_event("x", sequence);
-  run_until([&] { return identities.size() == 2 && acknowledged.contains("x3"); });
-  CHECK(thrown == 1);
-  CHECK(acknowledged == Acks{"x1", "x2", "x3"});
-  unwanted.clear();
-  acknowledged.clear();
-  for (int sequence = 3; sequence <= 5; ++sequence) send_event("x", sequence);
-  run_until([&] { return acknowledged.contains("x5"); });
-  CHECK(acknowledged == Acks{"x3", "x4", "x5"});
-  CHECK(taken == WireTexts{"x1", "x2", "x3", "x4", "x5"});
+TEST_CASE("an event is sent again neither to a subscriber that has acknowledged it, nor once it is delivered") {
+  const bool is_delivered = GENERATE(true, false);
+  AckBed bed({}, is_delivered ? 1 : 2);
+  BareMember one(bed, "a");
+  BareMember other(bed, "b");
+  auto signs = offer_batch(bed, 2);
+  one.get(2);
+  other.get(2);
+  one.ack(2, 2);
+  one.sync();
+  BareMember& watched = is_delivered ? other : one;
+  // An event may have been on its way when the acknowledgement was counted.
+  for (int round = 0; round < 2; ++round) watched.sync();
+  watched.sequences.clear();
+  watched.get(2);
+  CHECK(watched.sequences == std::vector<std::int64_t>{1, 1});
+  for (BareMember* member : {&one, &other}) member->ack(1, 2);
+  CHECK(signs.get() == "++");
 }
 
-TEST_CASE_METHOD(BareRelay, "an event that a subscriber failed to persist is not acknowledged") {
-  can_keep = false;
-  send_event("x", 1);
-  run_until([&] { return thrown > 0 || !acknowledged.empty(); });
-  REQUIRE(thrown == 1);
-  can_keep = true;
-  run_until([&] { return identities.size() == 2; });
-  send_event("x", 2);
-  run_until([&] { return acknowledged.contains("x2"); });
-  CHECK(acknowledged == Acks{"x2"});
-}
-
-TEST_CASE_METHOD(BareRelay, "a subscriber that is stopped in its callback receives no further event") {
-  callbacks.event = [this](const ReceivedEvent&) { subscriber->stop(); };
-  subscriber = make_subscriber("zmq+ack+" + endpoint, options, callbacks);
-  run_until([&] { return identities.size() == 2; });
-  send_event("x", 1);
-  send_event("x", 2);
-  run_until([&] { return acknowledged.contains("x1"); });
-  CHECK(subscriber->stats().received == 1);
-}
-
-TEST_CASE_METHOD(BareRelay, "a zmq+ack subscriber refuses a name over 64 bytes and a topic filter") {
-  options.name.assign(65, 'a');
-  CHECK_THROWS_AS(make_subscriber("zmq+ack+" + endpoint, options, callbacks), ConfigError);
-  options.name.pop_back();
-  CHECK_NOTHROW(make_subscriber("zmq+ack+" + endpoint, options, callbacks));
-  options.topics = {"order"};
-  CHECK_THROWS_AS(make_subscriber("zmq+ack+" + endpoint, options, callbacks), ConfigError);
+TEST_CASE("a subscriber that has fallen silent is sent nothing") {
+  AckBed bed({}, 1, never_resent());
+  BareMember silent(bed, "a");
+  std::this_thread::sleep_for(5100ms);
+  BareMember member(bed, "b");
+  auto signs = offer_batch(bed, 1);
+  member.get(1);
+  member.ack(1, 1);
+  CHECK(signs.get() == "+");
+  CHECK(silent.next().empty());
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <thread>
 
 #include "support/store_calls.hpp"
 #include "transports/zmq_fixture.hpp"
@@ -72,6 +73,75 @@ TEST_CASE_METHOD(Following, "a follower's subscribers get the leader's events li
   CHECK(reader.numbers() == numbered("E", 1, 4));
   CHECK(reader.stats().replayed == 0);
   CHECK(reader.events.back().bookmark.position == position_of(*bed.store().find("E4")));
+}
+
+TEST_CASE_METHOD(Following, "a leader whose first batch can't be published rejects it, and goes on") {
+  {
+    const std::lock_guard lock(mutex);
+    leader.reset();
+  }
+  std::vector<Event> events = claim("publisher", 1, 1);
+  events.front().topic = "waybill.heartbeat";
+  CHECK(bed.transport().deliver(events, 1s).front().kind == Outcome::Kind::rejected);
+}
+
+/// Counts the pages that are read, and may pass for a store in a file.
+class Watched final : public ForwardingRepository {
+ public:
+  Watched(std::unique_ptr<IEventRepository> inner, std::atomic<int>& pages, bool is_on_file)
+      : ForwardingRepository(std::move(inner)), pages_(pages), is_on_file_(is_on_file) {}
+
+  PublishedPage published(const PublishedRequest& request) override {
+    ++pages_;
+    return inner_->published(request);
+  }
+  [[nodiscard]] StoreTraits store_traits() const override {
+    StoreTraits traits = inner_->store_traits();
+    if (is_on_file_) traits.file = "events.db";
+    return traits;
+  }
+
+ private:
+  std::atomic<int>& pages_;
+  bool is_on_file_;
+};
+
+/// A relay that has no rival.
+struct Leader {
+  explicit Leader(bool is_on_file) {
+    detail::TransportStore relay{[this, is_on_file, open = bed.options.open_store] {
+      return std::make_unique<Watched>(open(), pages, is_on_file);
+    }};
+    relay.other_sender = [this](IEventRepository&) {
+      ++looks;
+      return std::optional<std::string>{};
+    };
+    bed.options.open_store = relay;
+    bed.restart();
+  }
+
+  std::atomic<int> looks{0};
+  std::atomic<int> pages{0};
+  PublisherBed bed;
+};
+
+TEST_CASE("a leader reads no events back, and on a file it stops asking who leads") {
+  Leader on_server(false);
+  Leader busy(true);
+  Leader idle(true);
+  for (Leader* one : {&on_server, &busy}) one->bed.publish("E", 1, 1);
+  const int pages = on_server.pages;
+  const int looks_of_busy = busy.looks;
+  // A relay has ten seconds to list itself, and looks every two.
+  REQUIRE(eventually([&] {
+    const int looks = idle.looks;
+    std::this_thread::sleep_for(2500ms);
+    return looks == idle.looks;
+  }));
+  busy.bed.publish("E", 2, 2);
+  CHECK(busy.looks == looks_of_busy);
+  CHECK(on_server.looks > 2);
+  CHECK(on_server.pages == pages);
 }
 
 TEST_CASE_METHOD(Following, "a follower publishes none of its own events, and as the leader all older ones first") {

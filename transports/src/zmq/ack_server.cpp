@@ -1,7 +1,6 @@
 #include "zmq/ack_server.hpp"
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "waybill/detail/error_marks.hpp"
@@ -86,8 +85,7 @@ void AckServer::run() {
     listener_.connections().look([this](int connection) { on_end(connection); });
     read_messages();
     busy = !items_.empty();
-    if (!busy) continue;
-    for (auto& [name, peer] : peers_) send_open(name, peer);
+    for (auto& [name, peer] : peers_) send_open(peer);
     note_deliveries();
     if (!news_.delivered.empty() || is_stuck()) changed_.notify_all();
   }
@@ -145,11 +143,7 @@ void AckServer::answer(const std::string& identity, std::string_view kind, const
   Frames frames;
   for (const std::string_view frame : {std::string_view(identity), kind, std::string_view{}, std::string_view(text)})
     frames.push_back(frame_of(frame));
-  try {
-    (void)send(listener_.socket(), frames);
-  } catch (const zmq::error_t& error) {
-    if (error.num() != EHOSTUNREACH) throw;  // it has gone already
-  }
+  (void)send(listener_.socket(), frames);
 }
 
 bool AckServer::counts(const std::string& name) const {
@@ -213,8 +207,8 @@ void AckServer::on_ack(const std::string& identity, const AckMessage& ack) {
     sender.states[static_cast<std::size_t>(sequence - first_sequence_)] = State::acknowledged;
 }
 
-void AckServer::send_open(const std::string& name, Peer& peer) {
-  if (!counts(name) || !is_there(peer)) return;
+void AckServer::send_open(Peer& peer) {
+  if (!is_there(peer)) return;
   const auto now = SteadyClock::now();
   const bool again = now - peer.moved_at > resend_;
   bool owes = false;
@@ -237,13 +231,9 @@ bool AckServer::send_item(Peer& peer, const AckItem& item) {
   for (const std::string_view text : {std::string_view(peer.identity), kind::kEvent, std::string_view(item.topic),
                                       std::string_view(item.attributes), std::string_view(item.payload)})
     frames.push_back(peer.unsent->frame(text));
-  try {
-    return send(listener_.socket(), frames);
-  } catch (const zmq::error_t& error) {
-    if (error.num() != EHOSTUNREACH) throw;
-    lose(peer);
-    return false;
-  }
+  const Sent sent = send(listener_.socket(), frames);
+  if (sent == Sent::gone) lose(peer);
+  return sent == Sent::all;
 }
 
 bool AckServer::is_there(const Peer& peer) const { return SteadyClock::now() - peer.heard < kAway; }
@@ -269,7 +259,6 @@ std::string AckServer::who_is_away() const {
 }
 
 bool AckServer::is_stuck() const {
-  if (items_.empty()) return false;
   const auto able = static_cast<std::size_t>(std::count_if(peers_.begin(), peers_.end(), [&](const auto& one) {
     return is_there(one.second) && one.second.returns <= kMostReturns;
   }));

@@ -81,7 +81,7 @@ class AckServer {
   void on_ack(const std::string& identity, const AckMessage& ack);
   void refuse(const std::string& identity, const char* counted, std::string_view message);
   void answer(const std::string& identity, std::string_view kind, const std::string& text);
-  void send_open(const std::string& name, Peer& peer);
+  void send_open(Peer& peer);
   [[nodiscard]] bool send_item(Peer& peer, const AckItem& item);
   void note_deliveries();
   void drop_first(std::size_t count);

@@ -39,10 +39,8 @@ bool Doorkeeper::knows(const zmq::message_t& key) const {
 }
 
 void Doorkeeper::answer() {
-  for (int count = 0; count < kMostAtOnce; ++count) {
-    // [peer][][version][request][domain][address][identity][mechanism][key]
-    Frames frames;
-    if (!receive(socket_, frames)) return;
+  Frames frames;  // [peer][][version][request][domain][address][identity][mechanism][key]
+  for (int count = 0; count < kMostAtOnce && receive(socket_, frames); ++count) {
     if (frames.size() <= kMechanism) continue;
     const bool welcome =
         text_of(frames[kMechanism]) == "CURVE" && frames.size() > kMechanism + 1 && knows(frames[kMechanism + 1]);
@@ -72,7 +70,6 @@ ConnectionWatch::~ConnectionWatch() { zmq_socket_monitor(watched_.handle(), null
 void ConnectionWatch::look(const std::function<void(int)>& ended) {
   Frames frames;
   while (receive(socket_, frames)) {
-    if (frames.front().size() < 6) continue;
     std::uint16_t event = 0;
     std::int32_t value = 0;
     std::memcpy(&event, frames.front().data(), sizeof event);

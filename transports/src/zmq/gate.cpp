@@ -52,8 +52,7 @@ Gate::Gate(zmq::socket_t& socket, Entrance entrance)
       forward_endpoint_(random_abstract_endpoint()),
       is_outbound_(false),
       max_queued_memory_(static_cast<std::int64_t>(listener_.max_queued_bytes)) {
-  const pid_t self = ::getpid();
-  if (zmq_setsockopt(socket.handle(), ZMQ_IPC_FILTER_PID, &self, sizeof self) != 0) throw zmq::error_t();
+  socket.set(zmq::sockopt::integral_option<ZMQ_IPC_FILTER_PID, pid_t>{}, ::getpid());
   uninterrupted([&] { socket.bind(forward_endpoint_); });
   start();
 }
@@ -212,7 +211,6 @@ OwnedDescriptor Gate::connect_to_peer() {
 
 void Gate::on_event(LinkEnd& end, std::uint32_t events) {
   ProxiedLink& link = *end.link;
-  if (link.is_closed) return;
   const bool is_peer = &end == &link.peer_end;
   if (!end.unsent_bytes.empty()) send_to(end, std::exchange(end.unsent_bytes, {}));
   if ((end.epoll_events & EPOLLIN) != 0 && events != EPOLLOUT) {
@@ -264,15 +262,14 @@ void Gate::account_peer_bytes(ProxiedLink& link, std::string_view bytes) {
   mark_link_closed(link);
 }
 
-/// Encryption hides what a frame is. So frames of a heartbeat's size pass for one, as long as they are not too
+/// Encryption hides what a frame is. So frames up to a heartbeat's size pass for one, as long as they are not too
 /// frequent: each uses up kShortestInterval of a budget that may run kLongestBurst ahead of the clock.
 bool Gate::is_heartbeat(ProxiedLink& link, std::uint64_t size, bool is_command) const {
-  constexpr std::uint64_t kSmallest = 40;
   constexpr std::uint64_t kLargest = 56;
   constexpr std::chrono::milliseconds kShortestInterval{10};
   constexpr std::chrono::seconds kLongestBurst{10};
   if (!listener_.encrypted) return is_command;
-  if (size < kSmallest || size > kLargest) return false;
+  if (size > kLargest) return false;
   const auto now = SteadyClock::now();
   if (link.heartbeat_budget_used_until > now + kLongestBurst) return false;
   link.heartbeat_budget_used_until = std::max(link.heartbeat_budget_used_until, now) + kShortestInterval;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 #include <system_error>
 
 #include "waybill/error.hpp"
@@ -70,7 +71,7 @@ std::string with_numeric_host(const std::string& endpoint) {
 }
 
 OwnedDescriptor listen_if_removed(Premises& premises, const std::string& endpoint) try {
-  if (::access(endpoint.c_str() + kIpc.size(), F_OK) == 0 || errno != ENOENT) return OwnedDescriptor{};
+  if (std::filesystem::exists(endpoint.substr(kIpc.size()))) return OwnedDescriptor{};
   OwnedDescriptor listening = listen_at(endpoint, premises.socket_mode);
   premises.refusals.count("a socket's file was removed, and is made again");
   return listening;

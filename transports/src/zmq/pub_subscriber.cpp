@@ -225,7 +225,7 @@ void PubSubscriber::hold(const ReceivedEvent& event, std::uint64_t key) {
 void PubSubscriber::go_live() {
   for (; !held_.empty() && !stopped() && !rewind_to_; held_.pop_front())
     hand_out(held_.front().event, held_.front().key);
-  if (!held_.empty() || rewind_to_) return;
+  if (!held_.empty()) return;
   held_bytes_ = 0;
   need_.reset();
   catching_up_ = is_missing_events_ = false;
@@ -273,18 +273,14 @@ void PubSubscriber::ask_when_due() {
     request_.clear();
     answer_patience_ = std::min<Duration>(answer_patience_ * 2, kLongestAnswer);
   }
-  if (!catching_up_ || !request_.empty() || !replay_ || rewind_to_ || now < std::max(ask_at_, resume_at_)) return;
+  if (!catching_up_ || !request_.empty() || !replay_ || now < std::max(ask_at_, resume_at_)) return;
   ReplayRequest request;
   request.request = std::to_string(++requests_);
   request.topics = options_.topics;
   request.credit = window_;
   request.epoch = bookmark_ ? bookmark_->epoch : stream_.epoch();
   if (bookmark_) request.after = bookmark_->position;
-  if (!replay_->send(to_text(request))) {  // not connected yet
-    ask_at_ = now + patience_;
-    patience_ = std::min<Duration>(patience_ * 2, kLongestPatience);
-    return;
-  }
+  (void)replay_->send(to_text(request));  // One that finds the queue full counts as unanswered.
   request_ = request.request;
   asked_from_ = request.after;
   credit_ = window_;

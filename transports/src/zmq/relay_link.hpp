@@ -33,7 +33,7 @@ class RelayLink {
   [[nodiscard]] bool send(std::string_view text) {
     Frames frames;
     frames.push_back(frame_of(text));
-    return transports::send(socket_, frames);
+    return transports::send(socket_, frames) == Sent::all;
   }
   /// Call receive() when the socket or this descriptor is readable.
   [[nodiscard]] int gate_descriptor() const { return gate_->item().fd; }

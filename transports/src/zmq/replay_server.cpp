@@ -242,14 +242,14 @@ bool ReplayServer::is_recorded(const Position& position) {
   return page.seen == position || !page.complete;
 }
 
-ReplayServer::Sent ReplayServer::send_start(const std::string& peer, Session& session, const PublishedPage& page) {
+Sent ReplayServer::send_start(const std::string& peer, Session& session, const PublishedPage& page) {
   const Sent sent =
       send_texts(peer, {kind::kStart, session.request, to_text(ReplayStart{!page.complete, page.oldest})});
   session.started = sent == Sent::all;
   return sent;
 }
 
-ReplayServer::Sent ReplayServer::send_event(const std::string& peer, Session& session, const Event& event) {
+Sent ReplayServer::send_event(const std::string& peer, Session& session, const Event& event) {
   std::string attributes;
   try {
     attributes = to_cloudevent_attributes(event, {{"epoch", std::string_view(session.epoch)},
@@ -265,27 +265,18 @@ ReplayServer::Sent ReplayServer::send_event(const std::string& peer, Session& se
   frames.push_back(frame_of(event.topic.value_or("")));
   frames.push_back(session.unsent.frame(attributes));
   frames.push_back(session.unsent.frame(body_of(event.event_payload)));
-  const Sent sent = send_frames(frames);
+  const Sent sent = send(listener_->socket(), frames);
   if (sent != Sent::all) return sent;
   session.wanted.after = position_of(event);
   --session.credit;
   return sent;
 }
 
-ReplayServer::Sent ReplayServer::send_texts(const std::string& peer, std::initializer_list<std::string_view> texts) {
+Sent ReplayServer::send_texts(const std::string& peer, std::initializer_list<std::string_view> texts) {
   Frames frames;
   frames.push_back(frame_of(peer));
   for (const std::string_view text : texts) frames.push_back(frame_of(text));
-  return send_frames(frames);
-}
-
-ReplayServer::Sent ReplayServer::send_frames(Frames& frames) {
-  try {
-    return send(listener_->socket(), frames) ? Sent::all : Sent::not_now;
-  } catch (const zmq::error_t& error) {
-    if (error.num() != EHOSTUNREACH) throw;
-    return Sent::gone;
-  }
+  return send(listener_->socket(), frames);
 }
 
 void ReplayServer::send_error(const std::string& peer, std::string_view request, std::string_view message) {

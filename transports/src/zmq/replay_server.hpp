@@ -53,7 +53,6 @@ class ReplayServer {
     SteadyClock::time_point heard{};
     SteadyClock::time_point rest_until{};
   };
-  enum class Sent { all, not_now, gone };
 
   void run();
   /// True: another look at once.
@@ -69,7 +68,6 @@ class ReplayServer {
   [[nodiscard]] Sent send_start(const std::string& peer, Session& session, const PublishedPage& page);
   [[nodiscard]] Sent send_event(const std::string& peer, Session& session, const Event& event);
   [[nodiscard]] Sent send_texts(const std::string& peer, std::initializer_list<std::string_view> texts);
-  [[nodiscard]] Sent send_frames(Frames& frames);
   void send_error(const std::string& peer, std::string_view request, std::string_view message);
 
   const Publication& publication_;

@@ -12,10 +12,9 @@ namespace waybill::transports {
 class SeenEvents {
  public:
   [[nodiscard]] bool contains(std::uint64_t key) const { return slots_[slot_of(key)] != kFree; }
+  /// The key must not be there already.
   void add(std::uint64_t key) {
-    std::uint64_t& slot = slots_[slot_of(key)];
-    if (slot != kFree) return;
-    slot = key;
+    slots_[slot_of(key)] = key;
     if (ring_.size() == kMost) {
       remove(std::exchange(ring_[next_], key));
       next_ = (next_ + 1) % kMost;

@@ -133,7 +133,6 @@ std::string with_bound_port(const std::string& endpoint, int listening) {
 OwnedDescriptor connect_to(const std::string& endpoint, std::span<const pollfd> interruptions) {
   for (SocketAddress& address : addresses_of(endpoint)) {
     OwnedDescriptor socket = socket_for(address);
-    if (!socket) continue;
     // Binding to an address that has only its family makes Linux choose a unique abstract name (autobind). The other
     // end can then tell this connection from others by peer_socket_name().
     if (endpoint.starts_with("ipc://@") && ::bind(socket.get(), address.get(), sizeof(sa_family_t)) != 0) continue;
@@ -169,10 +168,10 @@ bool has_spare_descriptors() {
   constexpr int kSpare = 32;
   std::array<pollfd, 2 * std::size_t{kSpare}> highest{};
   rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return true;
+  ::getrlimit(RLIMIT_NOFILE, &limit);
   auto number = static_cast<int>(std::min<rlim_t>(limit.rlim_cur, INT_MAX));
   for (pollfd& one : highest) one.fd = --number;
-  if (::poll(highest.data(), std::min<rlim_t>(limit.rlim_cur, highest.size()), 0) < 0) return false;
+  ::poll(highest.data(), std::min<rlim_t>(limit.rlim_cur, highest.size()), 0);  // If it fails, none counts as free.
   return std::count_if(highest.begin(), highest.end(), [](pollfd one) { return one.revents == POLLNVAL; }) >= kSpare;
 }
 

@@ -31,7 +31,7 @@ std::string endpoint_of(const Url& url) {
       throw ConfigError(url.scheme + " takes an absolute path, as in " + url.scheme + ":///run/waybill/events");
     return "ipc://" + url.path;
   }
-  if (url.host.empty() || !url.port || !url.path.empty() || !url.user.empty())
+  if (!url.port || !url.path.empty() || !url.user.empty())
     throw ConfigError(url.scheme + " takes an address and a port, as in " + url.scheme + "://127.0.0.1:5556; got '" +
                       redacted_with_unknown(url, {}) + "'");
   return "tcp://" + tcp_host(url) + ":" + std::to_string(*url.port);

@@ -49,13 +49,16 @@ bool receive(zmq::socket_t& socket, Frames& frames) {
   return true;
 }
 
-bool send(zmq::socket_t& socket, Frames& frames) {
+Sent send(zmq::socket_t& socket, Frames& frames) try {
   for (std::size_t at = 0; at < frames.size(); ++at) {
     const auto more = at + 1 < frames.size() ? zmq::send_flags::sndmore : zmq::send_flags::none;
     // Only the first frame can find the queue full: a message is queued whole.
-    if (!uninterrupted([&] { return socket.send(frames[at], more | zmq::send_flags::dontwait); })) return false;
+    if (!uninterrupted([&] { return socket.send(frames[at], more | zmq::send_flags::dontwait); })) return Sent::not_now;
   }
-  return true;
+  return Sent::all;
+} catch (const zmq::error_t& error) {
+  if (error.num() != EHOSTUNREACH) throw;
+  return Sent::gone;
 }
 
 UnsentBytes::UnsentBytes(std::size_t most_bytes, int most_messages)

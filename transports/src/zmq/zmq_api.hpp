@@ -47,9 +47,13 @@ auto uninterrupted(Call call) {
 [[nodiscard]] bool receive(zmq::socket_t& socket, Frames& frames);
 inline constexpr std::size_t kMostFrames = 16;
 
-/// All frames as one message without waiting; false: the peer's queue is full. Throws zmq::error_t (EHOSTUNREACH: a
-/// ROUTER that knows no such peer).
-[[nodiscard]] bool send(zmq::socket_t& socket, Frames& frames);
+enum class Sent {
+  all,
+  not_now,  ///< The peer's queue is full.
+  gone,     ///< A ROUTER knows no such peer.
+};
+/// Sends all frames as one message without waiting. Throws zmq::error_t.
+Sent send(zmq::socket_t& socket, Frames& frames);
 
 inline constexpr Duration kUntilWoken = std::chrono::hours{1};
 /// Waits for any of the items; what a signal interrupts has waited for nothing.
