@@ -98,8 +98,9 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
     // Without order, the followers of a slow event are put behind the new events. And a retry that is claimed before
     // its Retry-After has passed is put off until then.
     const bool is_put_off = attempt.due && settlement.next_retry_time > attempt.due;
+    const bool is_untried = !attempt.outcome || attempt.outcome->kind == Outcome::Kind::not_attempted;
     const bool may_step_back =
-        !is_plain(attempt) || (!attempt.outcome && (scenario_.ordering == Ordering::none || is_put_off));
+        !is_plain(attempt) || (is_untried && scenario_.ordering == Ordering::none) || (!attempt.outcome && is_put_off);
     demand(settlement.command != Command::release || settlement.next_retry_time == attempt.due || may_step_back,
            "outcome", [] { return "an event that was given back lost its place"; });
     if (account != nullptr && settlement.command == Command::fail &&
