@@ -121,6 +121,20 @@ TEST_CASE("a subscription whose retries are held does not wake for each one that
   (void)require_right(Scenario::draw(GENERATE(100141U, 6308U)), memory_store());
 }
 
+// As above, with Lane::awaits_isolation().
+TEST_CASE("a crash suspect is not claimed and released again and again while an outcome waits to be recorded") {
+  const Scenario scenario = Scenario::draw(104956);
+  REQUIRE(scenario.faults.crash > 0);
+  (void)require_right(scenario, memory_store());
+}
+
+// As above, with WriteOnce::Shared::is_lease_certainly_valid().
+TEST_CASE("a relay whose partitions were taken early does not claim again and again") {
+  const Scenario scenario = Scenario::draw(GENERATE(106103U, 108253U));
+  REQUIRE((scenario.write_once && scenario.faults.clock_skews > 0));
+  (void)require_right(scenario, memory_store());
+}
+
 // As above, with kMinRowsExamined.
 TEST_CASE("a subscription with batches of one event needs no transaction for each follower of a failed delivery") {
   const Scenario scenario = Scenario::draw(9817);

@@ -133,7 +133,7 @@ Lane::Room Lane::room() {
   WindowLoad load = window_.load();
   const WindowLimits most = update_limits(load);
   const std::size_t bytes = options_.claim.max_bytes != 0 ? options_.claim.max_bytes : kMaxClaimBytes;
-  if (isolation_wait_end(load)) return {};
+  if (awaits_isolation(load)) return {};
   // Events that were given back after waiting too long are left to other relays, and not claimed in advance again.
   if (late_events_released_at_ >= load.last_start_at) load.events_in_horizon = 0;
   // Large events that hang get room of their own, or they would keep all others out.
@@ -236,14 +236,17 @@ void Lane::release(const Event& event, PendingSettlements& done) {
 
 // A crash costs every claimed event an attempt, even one that has not begun. So an event whose leases have run out
 // before must be the only one claimed, and the window must be empty or have only deliveries that hang. Until then the
-// window gives back its waiting events, and takes no more (see isolation_wait_end()).
+// window gives back its waiting events, and takes no more.
 bool Lane::isolate_crash_suspect(std::span<const Event> events, std::size_t claimed, Gate::Pass& pass, Timestamp now) {
   if (std::none_of(events.begin(), events.end(), is_crash_suspect)) return true;
   const bool has_gate = route_.gate->isolate(pass, now);
-  const WindowLoad load = window_.load();
-  if (load.event_count() == load.under_way && !isolation_wait_end(load)) return has_gate && claimed == 1;
+  if (!awaits_isolation(window_.load())) return has_gate && claimed == 1;
   window_.give_back();
   return false;
+}
+
+bool Lane::awaits_isolation(const WindowLoad& load) const {
+  return isolation_wait_end(load) || (load.event_count() > load.under_way && route_.gate->limits().is_isolating);
 }
 
 // Each of the single claims that follow a crash suspect may be the one that reaches it. If only some of them waited, a

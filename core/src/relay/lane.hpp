@@ -120,6 +120,8 @@ class Lane {
   [[nodiscard]] WindowLimits update_limits(const WindowLoad& load);
   /// If followers fill the window while slots are idle, returns when they should go back to the store.
   [[nodiscard]] std::optional<Duration> follower_release_time(const WindowLoad& load);
+  /// Returns whether the gate isolates a crash suspect, and the window has events beside which that may not be sent.
+  [[nodiscard]] bool awaits_isolation(const WindowLoad& load) const;
   /// While the gate isolates a crash suspect, returns until when a claim must wait for the window's other events.
   [[nodiscard]] std::optional<Duration> isolation_wait_end(const WindowLoad& load) const;
   void report_hanging_delivery(const WindowLoad& load, Duration now);

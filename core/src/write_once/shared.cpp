@@ -20,9 +20,10 @@ std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
 }
 
 // Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
-// lease's length, and heartbeats come after a third.
+// lease's length, and heartbeats come after a third. A relay whose clock is far ahead takes the partitions sooner, and
+// the store then refuses this relay's claims.
 bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
-  return is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
+  return !was_claim_refused_ && is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
 }
 
 // Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
@@ -121,6 +122,7 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   for (const auto& [id, flight] : active_work.in_flight_events)
     if (flight.is_unclaimed() && !flight.is_partition_lost) busy[flight.route].bits |= flight.keys.partition().bits;
   lease_renewed_at_.reset();
+  was_claim_refused_ = false;
   leased_at_ = now;
   const bool is_needed = renew_lease(store, now, busy);
   mark_lost_unless_in_partitions(
@@ -197,7 +199,10 @@ ClaimRestriction WriteOnce::Shared::fenced_restriction(ClaimRestriction::Scope s
   // The lease's name and owner never change, so this needs no lock.
   const auto holds = [this, needed = std::move(partitions)](std::string_view note) {
     for (std::size_t route = 0; route < needed.size(); ++route)
-      if ((needed[route].bits & ~lease.own_in(note, route).bits) != 0) return false;
+      if ((needed[route].bits & ~lease.own_in(note, route).bits) != 0) {
+        was_claim_refused_ = true;
+        return false;
+      }
     return true;
   };
   return {.scope = scope, .note = lease.note_name(), .allows = holds};

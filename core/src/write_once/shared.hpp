@@ -2,6 +2,8 @@
 // The state that all connections of a write-once relay share. Such a relay delivers new events without claiming their
 // rows (connection.hpp); a "usual" claim is one that does update the rows.
 
+#include <atomic>
+
 #include "write_once/new_event_queue.hpp"
 #include "write_once/partition_holder.hpp"
 
@@ -86,7 +88,8 @@ class WriteOnce::Shared final : public PartitionHolder {
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
   void mark_lost_unless_in_partitions(const std::function<Partitions(std::size_t route)>& partitions_of);
 
-  std::optional<Timestamp> lease_renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
+  std::optional<Timestamp> lease_renewed_at_;           ///< The time is empty while the relay can't rely on its lease.
+  mutable std::atomic<bool> was_claim_refused_{false};  ///< Since the last renewal. It is set without the lock.
   /// When the lease was last taken or renewed; empty after resign(). Other relays may wait for this one until a lease's
   /// length after this.
   std::optional<Timestamp> leased_at_;
