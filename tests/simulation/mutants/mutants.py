@@ -217,9 +217,9 @@ MUTANTS = [
     Mutant("a sender that throws costs all that is under way an attempt", "outcome", seed=4531,
            code=[(WINDOW, "const bool is_meant = ", "const bool is_meant = MUTANT || ")]),
     Mutant("a window is not refilled until it is empty", "begin", among=WINDOWS,
-           code=[(LANE, "  if (isolation_wait_end(load)) return {};",
+           code=[(LANE, "  if (awaits_isolation(load)) return {};",
                   "  if (MUTANT && most.events_per_delivery == 1 && load.waiting_or_under_way() > 0) return {};\n"
-                  "  if (isolation_wait_end(load)) return {};")]),
+                  "  if (awaits_isolation(load)) return {};")]),
     Mutant("a follower begins beside the event before it", "invariant", among=WINDOWS,
            code=[(WINDOW, "if (entry.previous_in_aggregate == nullptr) set_ready(",
                   "if (!entry.previous_in_aggregate || (MUTANT && claim.settings.ordering == Ordering::aggregate))"
