@@ -25,9 +25,6 @@ Follower::Follower(const ZmqPubOptions& options, detail::TransportStore store, P
     : relay_(std::move(store)), republish_(std::move(republish)), log_(options.log) {
   wanted_.after = start;
   wanted_.routes = options.routes;
-}
-
-void Follower::start() {
   thread_ = detail::start_thread([this] { run(); });
 }
 
@@ -92,7 +89,7 @@ bool Follower::look() try {
       event.published_time.reset();
     }
     republish_(page.events, std::exchange(has_missed_events_, false));
-    wanted_.after = position_of(page.events.back());
+    note_published(position_of(page.events.back()));
   }
   if (is_open(page.seen)) return false;
   wanted_.after = page.seen;

@@ -32,8 +32,6 @@ class Follower {
   Follower(const Follower&) = delete;
   Follower& operator=(const Follower&) = delete;
 
-  /// Call it once `republish` may use this object.
-  void start();
   /// Call it before publishing events of this relay's own, and keep the lock meanwhile. What the last leader has
   /// published is republished first. The result holds no lock if this relay must not publish now. Throws
   /// TransportError.

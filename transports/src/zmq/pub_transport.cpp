@@ -28,7 +28,6 @@ class ZmqPubTransport final : public ITransport {
         replay_ && relay != nullptr && relay->other_sender)
       follower_.emplace(options, *relay, start ? start->recorded : Position{SystemClock{}.now(), 0},
                         [this](std::span<const Event> events, bool is_after_gap) { republish(events, is_after_gap); });
-    if (follower_) follower_->start();
     if (options.log)
       options.log(LogLevel::info, "publishing on " + publisher_->endpoint() +
                                       (replay_ ? ", replay on " + replay_->endpoint() : ", no replay"));
@@ -52,24 +51,21 @@ class ZmqPubTransport final : public ITransport {
       if (outcomes[index].kind == Outcome::Kind::delivered && !held.empty()) overtaken = true;
     }
     for (const std::size_t index : held) outcomes[index].claim_again = overtaken;
-    publish(std::move(batch));
+    if (batch.empty()) return outcomes;
+    const transports::Head head = publication_.head();
+    publisher_->publish(std::move(batch), head);
+    if (follower_) follower_->note_published(head.position.value());
     return outcomes;
   }
 
  private:
+  /// It runs on the follower's thread, also while `follower_` is being made or destroyed, so it must not use that.
   void republish(std::span<const Event> events, bool is_after_gap) {
     if (is_after_gap) publication_.interrupt();
     publisher_->make_room();
     std::vector<Outgoing> batch;
     for (const Event& event : events) (void)add(batch, event);
-    publish(std::move(batch));
-  }
-
-  void publish(std::vector<Outgoing> batch) {
-    if (batch.empty()) return;
-    const transports::Head head = publication_.head();
-    publisher_->publish(std::move(batch), head);
-    if (follower_) follower_->note_published(head.position.value());
+    publisher_->publish(std::move(batch), publication_.head());
   }
 
   [[nodiscard]] Outcome add(std::vector<Outgoing>& batch, const Event& event) {
