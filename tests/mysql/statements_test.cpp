@@ -192,7 +192,7 @@ class Tour : protected OnPrivateServers {
     zoned.table = shop_table();
     (void)open_mysql(zoned);
     MysqlOptions made_by_application = server.new_database(false);
-    (void)value_of(made_by_application, std::string(seed::kOutboxTable));
+    (void)value_of(made_by_application, seed::text_for(server.is_mariadb(), seed::kOutboxTable));
     made_by_application.mode = OpenMode::create;
     (void)open_mysql(made_by_application);
   }
