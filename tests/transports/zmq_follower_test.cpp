@@ -209,6 +209,25 @@ TEST_CASE_METHOD(Following, "a follower publishes the events that the leader hel
   CHECK(reader.numbers() == numbered("E", 1, 4));
 }
 
+TEST_CASE_METHOD(Following, "a follower does not go back to events that it has published") {
+  const std::vector<Event> first = claim("leader", 1, 2);
+  is_unwritten = false;
+  restart([this, plain = bed.options.open_store, position = position_of(first[0])] {
+    return std::make_unique<WithRecord>(plain(), is_unwritten, position);
+  });
+  Reader reader(bed.url(), from_start());
+  reader.settle();
+  finish(first);
+  REQUIRE(reader.get(2));
+  is_unwritten = true;
+  reader.settle();
+  is_unwritten = false;
+  finish(claim("leader", 3, 3));
+  REQUIRE(reader.get(3));
+  CHECK(reader.numbers() == numbered("E", 1, 3));
+  CHECK(reader.stats().duplicates == 0);
+}
+
 TEST_CASE_METHOD(Following, "events that are purged before a follower has seen them are a gap for its subscribers") {
   Reader reader(bed.url());
   reader.join();
