@@ -70,7 +70,7 @@ template <class Check>
   std::string names;
   for (const MissingPart& part : missing) names += (names.empty() ? "" : ", ") + part.name();
   if (!lacks_needed_part(missing))
-    return {Finding::Level::ok, "indexes", "with many subscriptions, let `waybill init` add: " + names, {}};
+    return {Finding::Level::ok, "indexes", "relays work without these, but let `waybill init` add them: " + names, {}};
   return {Finding::Level::error, "indexes", "missing: " + names,
           "run `waybill init`, which makes them, with --indexes as the store was made"};
 }

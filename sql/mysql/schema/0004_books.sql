@@ -1,4 +1,4 @@
--- The books (purged, dropped) and small facts (the relay's routes).
+-- The books (purged, dropped), small facts (the relay's routes), and the writers' locks.
 CREATE TABLE IF NOT EXISTS waybill_counter (
     name VARCHAR(64) COLLATE {exact} NOT NULL PRIMARY KEY,
     value BIGINT NOT NULL
@@ -7,4 +7,10 @@ CREATE TABLE IF NOT EXISTS waybill_counter (
 CREATE TABLE IF NOT EXISTS waybill_note (
     name VARCHAR(64) COLLATE {exact} NOT NULL PRIMARY KEY,
     value LONGTEXT NOT NULL
+) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};
+
+-- A row for each aggregate that a writer has locked, by a hash of its name. Only the row's lock means anything, so any
+-- row may be deleted at any time.
+CREATE TABLE IF NOT EXISTS waybill_lock (
+    name BINARY(16) NOT NULL PRIMARY KEY
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};

@@ -19,11 +19,11 @@ struct MissingPart {
     const std::string what(!kind.empty() ? kind : index.empty() ? "table" : "index");
     return what + " " + (index.empty() ? table : index + " of " + table);
   }
-  /// Returns whether the store works without this part, only more slowly when it has many subscriptions. Earlier
-  /// releases did not create these indexes, and their stores must not count as broken.
+  /// Returns whether relays work without this part. The indexes only speed up many subscriptions, and an append that
+  /// needs the table says so itself. Earlier releases did not create them, and their stores must not count as broken.
   [[nodiscard]] bool is_optional() const {
     return index == "idx_queue_age" || index == "idx_queue_event" || index == "idx_held_age" ||
-           index == "idx_held_by_event";
+           index == "idx_held_by_event" || table == "waybill_lock";
   }
 };
 
