@@ -4,7 +4,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 waybill_library(backends)
 waybill_sources_in(waybill_backends src builtin open)
 waybill_sources_in(waybill_backends src/common backups consuming counters positions queries raw_value requests rollup
-  sql_template statements subscription_changes subscription_tables unoffered)
+  scheduled_changes sql_template statements subscription_changes subscription_tables unoffered)
 waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_copies_init adopted_delivery_key
   adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_registration adopted_schema adopted_show
   adopted_sql adopted_store adopted_table adopted_values adopted_views)

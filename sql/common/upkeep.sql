@@ -18,6 +18,10 @@ SET event_no = ?, publish_status = ?, fail_reason = ?, update_time = ?, next_ret
     lock_until = NULL
 WHERE id = ?
 
+-- name: change_scheduled
+-- ? status, ? due time, ? reason, ? now, ? id: see common/scheduled_changes.hpp. The row is locked.
+UPDATE biz_outbox_event SET publish_status = ?, next_retry_time = ?, fail_reason = ?, update_time = ? WHERE id = ?
+
 -- name: finish_times
 -- ? limit. Here and below, {unowed} has only the bounds of the keys: see common/upkeep/removal_scope.hpp.
 SELECT id, CASE WHEN publish_status IN (2, 4) THEN update_time END FROM biz_outbox_event

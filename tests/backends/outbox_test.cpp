@@ -6,6 +6,7 @@
 
 #include "backends/sqlite_fixture.hpp"
 #include "support/in_virtual_time.hpp"
+#include "support/outbox_changes.hpp"
 
 namespace waybill::test {
 namespace {
@@ -36,6 +37,29 @@ class OrderService {
   std::unique_ptr<SQLite::Database> database;
   std::unique_ptr<SqliteOutbox> outbox;
 };
+
+struct SqliteProgram {
+  void run(const std::string& sql) { database.exec(sql); }
+  SQLite::Database& database;
+  SqliteOutbox& outbox;
+};
+
+TEST_CASE_METHOD(OrderService, "outbox: a cancel or reschedule is done, too late or unknown") {
+  SqliteProgram program{*database, *outbox};
+  check_answers_to_changes(program, *file.open());
+}
+
+TEST_CASE_METHOD(OrderService, "outbox: an event can be changed until the instant at which it is due") {
+  const Timestamp due = file.clock->now() + std::chrono::hours{1};
+  append_due_at(*file.open(), "timeout", due);
+  if (GENERATE(false, true)) database->exec("UPDATE biz_outbox_event SET next_retry_time = next_retry_time / 1000");
+  file.clock->set(due - Duration{1});
+  database->exec("BEGIN");
+  CHECK(outbox->reschedule("timeout", due) == ChangeAnswer::done);
+  file.clock->set(due);
+  CHECK(outbox->cancel("timeout") == ChangeAnswer::too_late);
+  database->exec("COMMIT");
+}
 
 TEST_CASE_METHOD(OrderService, "outbox: the order and its event commit together") {
   database->exec("BEGIN IMMEDIATE");

@@ -98,6 +98,11 @@ void consume(StoreFile& file) {
   database.exec("BEGIN");
   (void)inbox.consume_once("stock", "E1");
   (void)inbox.consume_once("stock", {"E1", "eu"});
+  SqliteOutbox outbox(database.getHandle(), {.clock = file.clock});
+  NewEvent timeout = make_event("timeout");
+  timeout.next_retry_time = file.clock->now() + std::chrono::hours{1};
+  (void)outbox.append(timeout);
+  (void)outbox.cancel("timeout");
   database.exec("COMMIT");
   (void)inbox.forget(file.clock->now(), 1);
 }

@@ -33,6 +33,48 @@ struct Shop {
   testing::SqliteTestRelay relay{database.getHandle()};
 };
 
+TEST_CASE("the test kit cancels and reschedules by its own clock") {
+  using enum ChangeAnswer;
+  Shop shop;
+  testing::TestRelay in_memory;
+  testing::TestRelay& relay = GENERATE(false, true) ? shop.relay : in_memory;
+  for (const char* number : {"cancelled", "moved", "late"}) {
+    NewEvent event = Shop::paid(number);
+    event.next_retry_time = SystemClock{}.now() + 30min;
+    relay.append(event);
+  }
+  CHECK(relay.run_for(29min) == 0);
+  CHECK(relay.cancel("cancelled") == done);
+  CHECK(relay.cancel("cancelled") == done);
+  CHECK(relay.reschedule("cancelled", relay.clock().now() + 1h) == too_late);
+  CHECK(relay.reschedule("moved", SystemClock{}.now() + 1h) == done);
+  CHECK(relay.cancel("none") == unknown);
+  relay.clock().advance(2min);
+  CHECK(relay.cancel("late") == too_late);
+  CHECK(relay.run_for(57min) == 1);
+  CHECK(relay.run_for(2min) == 1);
+  CHECK(relay.event("cancelled").publish_status == Status::cancelled);
+}
+
+TEST_CASE_METHOD(Shop, "the test kit follows the changes of the program's own outbox") {
+  remind("+30 minutes");
+  const auto change = [&](auto call) {
+    SQLite::Transaction transaction(database);
+    SqliteOutbox outbox(database.getHandle());
+    const ChangeAnswer answer = call(outbox);
+    transaction.commit();
+    return answer;
+  };
+  CHECK(relay.run_for(20min) == 0);
+  CHECK(change([](auto& outbox) { return outbox.reschedule("R", SystemClock{}.now() + 1h); }) == ChangeAnswer::done);
+  CHECK(relay.run_for(59min) == 0);
+  const bool is_in_time = GENERATE(true, false);
+  if (!is_in_time) CHECK(relay.run_for(2min) == 1);
+  CHECK(change([](auto& outbox) { return outbox.cancel("R"); }) ==
+        (is_in_time ? ChangeAnswer::done : ChangeAnswer::too_late));
+  CHECK(relay.run_for(1h) == 0);
+}
+
 TEST_CASE_METHOD(Shop, "the test kit delivers committed events once, with all their fields") {
   SqliteOutbox::configure(database.getHandle());
   NewEvent full = paid("kept");

@@ -17,6 +17,7 @@ waybill_test(mysql TIMEOUT 300 LIBS waybill::backends waybill::sql SOURCES
   lost_commit_test.cpp
   mysql_fixture.cpp
   other_sessions_test.cpp
+  outbox_changes_test.cpp
   outbox_test.cpp
   outage_test.cpp
   packet_test.cpp

@@ -84,6 +84,10 @@ class Tour : protected OnPrivateServers {
     program.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
     (void)append(*store, make_event("e1"));
     (void)outbox.append(std::vector<NewEvent>{make_event("e1"), make_event("e2")});
+    NewEvent timeout = make_event("timeout");
+    timeout.next_retry_time = store->now() + 1h;
+    (void)outbox.append(timeout);
+    (void)outbox.cancel("timeout");
     MysqlInbox inbox(program.handle());
     (void)inbox.consume_once("stock", "e1");
     (void)inbox.consume_once("stock", {"e1", "eu"});

@@ -13,6 +13,7 @@
 #include "simulation/accounts.hpp"
 #include "simulation/scenario.hpp"
 #include "waybill/detail/write_once_table.hpp"
+#include "waybill/scheduled_change.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill::simulation {
@@ -41,6 +42,8 @@ class Auditor {
   void requeued(const EventFilter& filter, std::size_t count, Timestamp now);
   /// The store is asked which delivery records it has written first.
   void cancelled(const EventFilter& filter, std::size_t count, IEventRepository& store, Timestamp now);
+  /// The application has asked for the time `due`, or else for a cancel.
+  void changed_scheduled(const std::string& event_no, std::optional<Timestamp> due, ChangeAnswer answer, Timestamp now);
   /// The store is asked which ones went when it did not move all.
   void archived(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store);
   void purged(Timestamp before, std::size_t limit, std::size_t count, IEventRepository& store);

@@ -40,13 +40,34 @@ void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now)
                                   .is_cancelled_when_dead = event.event_type == kCancelledType,
                                   .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
     one.not_before = one.due;
-    if (scenario.ordering == Ordering::none || !is_schedule(event.create_time.value_or(now), event.next_retry_time)) {
-      join_line(one, elapsed());
-      continue;
-    }
-    one.scheduled_for = event.next_retry_time;
-    scheduled_[{one.due, at, id}] = &one;
+    await_turn(one, event.create_time.value_or(now), event.next_retry_time);
   }
+}
+
+// Where clocks have differed, a subscription may have had the event already, and that delivery goes on as it was.
+void Deliveries::changed_scheduled(const Event& event, std::optional<Timestamp> due, Timestamp now) {
+  for (std::size_t at = 0; at < world_.scenario.destinations.size(); ++at) {
+    Owed* const one = find(at, event.id);
+    if (one == nullptr) continue;
+    demand(one->requests == 0 || world_.clock->disturbances() != 0, "answer",
+           [&] { return event.event_no + " was changed after it had been sent"; });
+    if (one->requests != 0) continue;
+    world_.destinations[at]->check_times();
+    scheduled_.erase({one->due, at, one->id});
+    set_ready(*one, std::nullopt);
+    leave_line(*one);
+    one->is_taken_back = !due;
+    one->not_before.reset();
+    if (!due) continue;
+    one->not_before = one->due = elapsed() + (*due - now);
+    await_turn(*one, event.create_time, due);
+  }
+}
+
+void Deliveries::await_turn(Owed& one, Timestamp created, std::optional<Timestamp> due) {
+  if (world_.scenario.ordering == Ordering::none || !is_schedule(created, due)) return join_line(one, elapsed());
+  one.scheduled_for = due;
+  scheduled_[{one.due, one.destination, one.id}] = &one;
 }
 
 void Deliveries::join_due_ones() {
@@ -100,6 +121,8 @@ void Deliveries::begun(Owed& one) {
          [&] { return one.event_no + " is sent again after its delivery, though nothing has failed"; });
   demand(elapsed() >= one.due || world_.clock->disturbances() != 0, "early",
          [&] { return one.event_no + " is sent before it is due"; });
+  demand(!one.is_taken_back || world_.clock->disturbances() != 0, "answer",
+         [&] { return one.event_no + " is sent, though it was cancelled in time"; });
   // A clock that was set forward makes it due sooner.
   if (scheduled_.erase({one.due, one.destination, one.id}) != 0) join_line(one, elapsed());
   std::set<std::int64_t>& under_way = one.line->under_way;

@@ -42,6 +42,7 @@ struct Owed {
   int requests{0};
   int failures_by_chance{0};
   Duration first_begun{0};
+  bool is_taken_back{false};  ///< The application has cancelled it in time.
   bool has_arrived{false};
   bool is_delivered{false};    ///< A relay has heard that it has arrived.
   bool may_be_skipped{false};  ///< It has been dead or cancelled, so that later events need not wait for it.
@@ -55,6 +56,8 @@ class Deliveries {
   explicit Deliveries(World& world) : world_(world) {}
 
   void appended(const NewEvent& event, std::int64_t id, Timestamp now);
+  /// The application was told that its change is done. Without `due` it was a cancel.
+  void changed_scheduled(const Event& event, std::optional<Timestamp> due, Timestamp now);
   /// Gives the scheduled events that are due by now their places. Call it before any wait is judged.
   void join_due_ones();
   [[nodiscard]] bool has_scheduled() const { return !scheduled_.empty(); }
@@ -80,6 +83,7 @@ class Deliveries {
   [[nodiscard]] Stored stored_state(const Owed& one);
   void set_ready(Owed& one, std::optional<Duration> ready);
   void leave_line(Owed& one);
+  void await_turn(Owed& one, Timestamp created, std::optional<Timestamp> due);
   void join_line(Owed& one, Duration since);
   void update_first(Line& line, Duration since = elapsed());
 

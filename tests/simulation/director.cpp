@@ -47,6 +47,7 @@ class Director {
     for (PlannedEvent& event : scenario_.traffic.plan(world.chance))
       planned[scenario_.has_untidy_producers ? world.chance.next() % 2 : 0].push_back(std::move(event));
     for (int number = 0; number < 2; ++number) producers_.emplace_back(world, number + 1, std::move(planned[number]));
+    if (scenario_.changes_timeouts) timeout_changer_.emplace(world);
   }
   ~Director() { world_.end(); }
   Director(const Director&) = delete;
@@ -101,6 +102,7 @@ class Director {
         restart(restarts.front());
       if (scenario_.has_faults()) hinder_relays(second++ % 10 == 0);
     }
+    if (timeout_changer_) timeout_changer_->rest();
     if (scenario_.has_faults()) end_faults();
     const Duration end = elapsed() + (scenario_.is_tuned() ? 20s : 3min);
     while (awaits_good_events() && elapsed() < end) rest(1s);
@@ -275,6 +277,7 @@ class Director {
   World& world_;
   const Scenario& scenario_;
   Operator operator_;
+  std::optional<TimeoutChanger> timeout_changer_;
   std::deque<RelayProcess> relays_;
   std::deque<Producer> producers_;
 };

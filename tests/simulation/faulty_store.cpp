@@ -254,6 +254,34 @@ std::size_t FaultyStore::change(const EventFilter& filter, const EventChange& ch
       cancels && world_.scenario.write_once ? 0 : 1);  // The delivery records are written in transactions of their own.
 }
 
+ChangeAnswer FaultyStore::change_scheduled(const std::string& event_no, std::optional<Duration> delay) {
+  std::optional<Event> event;
+  std::optional<Timestamp> due;
+  const auto call = [&] {
+    event = inner_->find(event_no);
+    if (!event) return ChangeAnswer::unknown;
+    const Timestamp now = world_.clock->now();
+    if (delay) due = now + *delay;
+    const ChangeAnswer answer = detail::answer_to_change(*event, due, now);
+    EventFilter filter;
+    filter.event_no = event_no;
+    const EventChange change{due ? EventChange::Kind::set_due_time : EventChange::Kind::cancel, "paid",
+                             due.value_or(now)};
+    if (answer == ChangeAnswer::done) (void)inner_->change(filter, change, 1);
+    return answer;
+  };
+  const auto watch = [&](ChangeAnswer answer, Timestamp now, bool) {
+    constexpr const char* kAnswers[][3]{{"cancel done", "cancel too late", "cancel unknown"},
+                                        {"reschedule done", "reschedule too late", "reschedule unknown"}};
+    const char* const what = kAnswers[delay ? 1 : 0][static_cast<std::size_t>(answer)];
+    world_.tell([&] { return event_no + ": " + what; });
+    world_.history.count(what);
+    world_.auditor.changed_scheduled(event_no, due, answer, now);
+    if (answer == ChangeAnswer::done) world_.deliveries.changed_scheduled(*event, due, now);
+  };
+  return meddle("change", call, watch, 0);
+}
+
 std::size_t FaultyStore::archive(Timestamp before, std::size_t limit) {
   return meddle(
       "archive", [&] { return inner_->archive(before, limit); },

@@ -10,6 +10,7 @@
 #include "support/forwarding_services.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/scheduled_change.hpp"
 
 namespace waybill::simulation {
 
@@ -37,6 +38,8 @@ class FaultyStore final : public test::ForwardingServices, private IWriteOnceTab
     return inner_services_.write_once_table() != nullptr ? this : nullptr;
   }
   ISubscriptionTables* subscription_tables() override;
+  /// Does what an outbox does in the application's transaction: it reschedules by `delay`, or else cancels.
+  ChangeAnswer change_scheduled(const std::string& event_no, std::optional<Duration> delay);
 
  private:
   NewEvents list_new(const NewEventsRequest& request) override;

@@ -135,6 +135,7 @@ Scenario Scenario::draw(std::uint64_t seed, int load) {
   one.traffic = Traffic::draw(chance, load);
   draw_destinations(one, chance);
   draw_incidents(one, chance);
+  one.changes_timeouts = one.traffic.delayed != 0 && chance.permille(400);
   return one;
 }
 
@@ -156,7 +157,8 @@ std::string Scenario::to_string() const {
                                           : "ordered, dead skipped")
        << (names_repeat ? ", names repeat" : "") << (overlap ? ", overlap" : "") << (partitions ? ", partitions" : "")
        << (purge_at_once ? ", purge at once" : "") << (has_operator ? ", an operator" : "")
-       << (awaits_deaths ? ", until bad events die" : "") << ", a transaction takes " << format_duration(store_takes);
+       << (changes_timeouts ? ", timeouts are changed" : "") << (awaits_deaths ? ", until bad events die" : "")
+       << ", a transaction takes " << format_duration(store_takes);
   if (max_events != 0)
     text << ", at most " << max_events << " events, " << (drop_oldest ? "oldest dropped" : "refused");
   text << "\n  " << traffic.to_string();

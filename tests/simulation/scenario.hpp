@@ -87,6 +87,7 @@ struct Scenario {
   Traffic traffic{};
   bool has_untidy_producers{false};  ///< They repeat events, also with other content, and set limits of attempts.
   bool has_operator{false};          ///< It cancels, retries, archives and purges.
+  bool changes_timeouts{false};      ///< An application cancels and reschedules delayed events around their times.
   bool has_built_in_store{true};     ///< See StoreKind::is_built_in.
   std::size_t routes{1};
   std::vector<DestinationPlan> destinations{};  ///< The routes come first.

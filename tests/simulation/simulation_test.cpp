@@ -168,6 +168,16 @@ TEST_CASE("busy aggregates go on beside their scheduled events, which take their
   CHECK(require_right(scenario, kind).happened["scheduled event passed"] >= 20);
 }
 
+TEST_CASE("an application cancels and reschedules around the due time, and every answer holds") {
+  Scenario scenario{.seed = 1, .relays = 2, .write_once = GENERATE(false, true), .changes_timeouts = true};
+  scenario.traffic = {.length = 120s, .events = 200, .aggregates = 8, .delayed = 500};
+  scenario.destinations = {{.name = "route-0", .slots = 4},
+                           {.name = "subscriber-1", .is_subscription = true, .slots = 4}};
+  const StoreKind kind = GENERATE(memory_store(), sqlite_store());
+  check_came_up(require_right(scenario, kind).happened,
+                {"cancel done", "cancel too late", "reschedule done", "reschedule too late"});
+}
+
 TEST_CASE("relays that start together repeat at most 5% of a backlog at a receiver with one worker") {
   Scenario scenario{.seed = GENERATE(1U, 2U)};
   scenario.relays = GENERATE(1, 2);

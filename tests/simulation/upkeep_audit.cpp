@@ -46,6 +46,27 @@ void Auditor::cancelled(const EventFilter& filter, std::size_t count, IEventRepo
   demand(count == expected, "operator", [&] { return "cancel says " + std::to_string(count) + " events"; });
 }
 
+void Auditor::changed_scheduled(const std::string& event_no, std::optional<Timestamp> due, ChangeAnswer answer,
+                                Timestamp now) {
+  Account* const account = accounts_.find(event_no);
+  const bool is_untried = account != nullptr && account->claims == 0 && account->due;
+  const bool waits = is_untried && account->status == Status::pending && *account->due > now;
+  const bool is_repeated =
+      is_untried && !due && account->status == Status::cancelled && *account->due > account->changed;
+  const ChangeAnswer right = account == nullptr     ? ChangeAnswer::unknown
+                             : waits || is_repeated ? ChangeAnswer::done
+                                                    : ChangeAnswer::too_late;
+  demand(answer == right, "answer", [&] { return event_no + ": the answer is " + std::string(to_string(answer)); });
+  if (!waits) return;
+  account->changed = now;
+  account->due = due.value_or(*account->due);
+  if (due) return;
+  accounts_.settle(*account, Status::cancelled);
+  cancelled_.insert(account->id);
+  account->ended_at = moment();
+  excuse_if_out_of_the_way(*account);
+}
+
 std::vector<std::int64_t> Auditor::finished_before(Timestamp before, bool archived_too) const {
   std::vector<std::int64_t> ids;
   for (const auto& [id, account] : accounts_.all())

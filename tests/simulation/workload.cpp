@@ -84,6 +84,26 @@ void Producer::append_last() {
   append(store, std::span(planned_).first(std::min<std::size_t>(4, planned_.size())));
 }
 
+void TimeoutChanger::run() {
+  const ActingAs application(process_);
+  FaultyStore store(world_);
+  Chance& chance = world_.chance;
+  while (!is_resting_ && world_.wait(chance.between(0s, 500ms))) {
+    const Owed* next = nullptr;
+    for (const auto& [key, one] : world_.deliveries.all())
+      if (one.due > elapsed() && one.due < elapsed() + 3s && (next == nullptr || one.due < next->due)) next = &one;
+    if (next == nullptr) continue;
+    const Duration early = chance.one_of<Duration>({2s, 100ms, 5ms, 1ms, 0ms, -5ms});
+    if (!world_.wait(std::max<Duration>(0s, next->due - early - elapsed())) || is_resting_) return;
+    try {
+      const bool cancels = chance.permille(600);
+      (void)store.change_scheduled(next->event_no, cancels ? std::nullopt : std::optional(chance.between(6s, 20s)));
+    } catch (const StorageError&) {
+      world_.history.count("change failed");
+    }
+  }
+}
+
 Operator::Operator(World& world)
     : world_(world), process_(world.new_process("operator")), is_resting_(!world.scenario.has_operator) {}
 

@@ -37,6 +37,25 @@ class Producer {
   std::thread thread_{[this] { run(); }};
 };
 
+/// Cancels and reschedules the producers' delayed events, mostly within moments of their due times.
+class TimeoutChanger {
+ public:
+  explicit TimeoutChanger(World& world) : world_(world), process_(world.new_process("application")) {}
+  ~TimeoutChanger() { thread_.join(); }
+  TimeoutChanger(const TimeoutChanger&) = delete;
+  TimeoutChanger& operator=(const TimeoutChanger&) = delete;
+
+  void rest() { is_resting_ = true; }
+
+ private:
+  void run();
+
+  World& world_;
+  Process& process_;
+  bool is_resting_{false};
+  std::thread thread_{[this] { run(); }};
+};
+
 /// Retries, cancels, archives and purges.
 class Operator {
  public:

@@ -11,6 +11,7 @@ from ledger import PAUSED, RESUMED, Event, Outage, Pause, Replay, announcement_n
 from processes import BATCH, PATIENCE, PAUSE_AFTER, Process
 from producers import Producer, mark
 from receivers import HttpReceiver, allow_unleased_probes
+from timeouts import change_timeouts
 
 HOUR = 3600
 BLAMING_THE_ENDPOINT = 301, 401, 410, 429  # HTTP statuses that pause an endpoint and cost no attempt
@@ -240,6 +241,7 @@ def cancel(trial):
             trial.start_relays(trial.relays)
     for event in delayed:
         cancel_event(trial, store, event)
+    change_timeouts(trial)
 
 
 def cancel_event(trial, store, event, subscription=None):

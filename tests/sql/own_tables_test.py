@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -18,6 +19,7 @@ from testkit import Session, changed
 
 COMMAND, DIALECT = sys.argv[1:3]
 OUTBOX, ARCHIVE, JOBS = "biz_outbox_event", "biz_outbox_event_archive", "biz_message_event"
+LATELY = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=30)
 
 
 class Store(unittest.TestCase):
@@ -193,7 +195,7 @@ class OnEachDatabase(RefusedRows):
         self.insert("placed", aggregate_id="17.0")
         self.assertRegex(self.findings()["aggregate-ids"], "ORDER 17.0 .*better-sqlite3")
 
-    def test_explicit_ids_that_contradict_the_order_of_writing_get_a_warning(self):
+    def test_explicit_ids_that_contradict_the_order_of_writing_fail_the_check_for_a_day(self):
         self.waybill("init")
         self.insert("first", id=9 << 50, create_time=self.time(0.1), publish_status=2)
         self.insert("backdated", create_time=self.time(0.05), publish_status=2)
@@ -201,6 +203,9 @@ class OnEachDatabase(RefusedRows):
         self.assertEqual(self.findings(), {})
         self.insert("second", id=8 << 50, create_time=self.time(0.3), publish_status=2)
         self.assertRegex(self.findings()["id-order"], "second of ORDER 1 was written after first.*Snowflake")
+        self.assertRegex(self.waybill("check", status=1).stdout, "second of ORDER 1 was written after first")
+        self.sql(f"UPDATE {OUTBOX} SET create_time = '{self.time(-24 * 3600)}' WHERE event_no = 'second'")
+        self.assertEqual(self.findings(), {})
 
     def test_doctor_warns_when_auto_increment_ids_are_mixed_with_snowflake_ids(self):
         self.waybill("init")
@@ -239,7 +244,7 @@ class OnSqlite(Store, OnEachDatabase):
         return self.path.exists() and self.sql("SELECT 1") and list(self.connection.iterdump())
 
     def time(self, seconds):
-        return 1_700_000_000_000_000 + int(seconds * 1e6)
+        return int(LATELY.timestamp()) * 10**6 + int(seconds * 1e6)
 
     def drop_key(self, name):
         self.sql(f"DROP INDEX {name}")
@@ -326,13 +331,25 @@ class OnServer(Store):
                 for (table,) in self.sql("SHOW TABLES")]
 
     def time(self, seconds):
-        return f"2023-11-14 22:13:{seconds:09.6f}"
+        return f"{LATELY + timedelta(seconds=seconds):%F %T.%f}"
 
     def drop_key(self, name):
         self.sql(f"DROP INDEX {name} ON {OUTBOX}")
 
     def truncate(self):
         self.sql(f"TRUNCATE {OUTBOX}")
+
+    def test_reversed_ids_are_found_within_one_second_once_init_has_added_its_column(self):
+        self.waybill("init")
+        self.sql(f"ALTER TABLE {OUTBOX} DROP insert_time")
+        self.insert("earlier", id=1 << 50, publish_status=2)
+        self.assertEqual(self.findings(), {})
+        self.assertIn("insert_time", self.mend())
+        for number, own_id in (("paid", 9 << 50), ("shipped", 8 << 50)):
+            self.insert(number, id=own_id, create_time=self.time(0), publish_status=2)
+        self.assertRegex(self.waybill("check", status=1).stdout, "shipped of ORDER 1 was written after paid")
+        self.assertEqual(len(self.sql(f"SELECT * FROM {OUTBOX}")[0]), 27)
+        self.assertNotIn("insert_time", self.sql(f"SHOW CREATE TABLE {ARCHIVE}")[0][1])
 
     def refusals(self, condition):
         return [[f"CREATE TRIGGER refuses BEFORE UPDATE ON {OUTBOX} FOR EACH ROW IF {condition} THEN "
@@ -399,7 +416,7 @@ class OnPostgres(Store, OnEachDatabase):
                     self.sql("SELECT indexdef FROM pg_indexes WHERE schemaname = 'public' ORDER BY 1")]
 
     def time(self, seconds):
-        return f"2023-11-14 22:13:{seconds:09.6f}Z"
+        return f"{LATELY + timedelta(seconds=seconds):%F %T.%f}Z"
 
     def drop_key(self, name):
         self.sql(f"DROP INDEX {name}")

@@ -24,6 +24,7 @@ class ForwardingTables : public ISubscriptionTables {
   }
   Ids event_ids(const Walk& walk) override { return inner_.event_ids(walk); }
   Ids unmarked(Id first, Id last, std::size_t limit) override { return inner_.unmarked(first, last, limit); }
+  Ids try_lock_events(IdList events) override { return inner_.try_lock_events(events); }
   bool is_before(Id a, Id b) override { return inner_.is_before(a, b); }
   bool has_fixed_create_time() override { return inner_.has_fixed_create_time(); }
   Ids unoffered(std::optional<PendingPlace>& place, std::size_t limit) override {

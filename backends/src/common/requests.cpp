@@ -13,16 +13,15 @@ void require_inbox_key(std::string_view consumer, std::string_view event_no) {
       throw InvalidEvent(name, std::string("consume_once: ") + name + " must be UTF-8 of at most 64 characters");
 }
 
-std::span<const NewEvent> prepared(std::span<const NewEvent> events, const Limits& limits, const IdGenerator& next_id,
+std::span<const NewEvent> with_ids(std::span<const NewEvent> events, const IdGenerator& next_id,
                                    std::vector<NewEvent>& copies) {
-  if (next_id) {
-    copies.assign(events.begin(), events.end());
-    for (NewEvent& event : copies)
-      if (!event.id) event.id = next_id();
-    events = copies;
+  if (!next_id) return events;
+  copies.assign(events.begin(), events.end());
+  for (NewEvent& event : copies) {
+    if (!event.id) event.id = next_id();
+    if (*event.id < 1) require_valid({&event, 1}, {});
   }
-  require_valid(events, limits);
-  return events;
+  return copies;
 }
 
 void refuse_without_transaction(const char* doing, const char* begin) {

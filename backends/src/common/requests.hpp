@@ -18,9 +18,10 @@ namespace waybill::backends {
 /// Throws InvalidEvent unless both fit the inbox. A server may cut them silently, and then take another event for this
 /// one.
 void require_inbox_key(std::string_view consumer, std::string_view event_no);
-/// Checks the events for an outbox, and returns them with the generator's ids. The result may refer to `copies`.
-[[nodiscard]] std::span<const NewEvent> prepared(std::span<const NewEvent> events, const Limits& limits,
-                                                 const IdGenerator& next_id, std::vector<NewEvent>& copies);
+/// Returns the events with the generator's ids, and may refer to `copies`. Call it once their aggregates are locked, or
+/// another thread could commit a later id first. Throws InvalidEvent for an id below 1.
+[[nodiscard]] std::span<const NewEvent> with_ids(std::span<const NewEvent> events, const IdGenerator& next_id,
+                                                 std::vector<NewEvent>& copies);
 /// Throws StorageError `invalid` for a caller's connection outside of a transaction, which `begin` would start.
 [[noreturn]] void refuse_without_transaction(const char* doing, const char* begin);
 /// No condition is set.

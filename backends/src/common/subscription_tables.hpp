@@ -59,6 +59,10 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   void set_head(const std::string& head) final;
   Ids event_ids(const Walk& walk) final;
   Ids unmarked(Id first, Id last, std::size_t limit) final;
+  Ids try_lock_events(IdList events) final {
+    const std::set<Id> locked = open_store_.table().try_lock_rows(events);
+    return {locked.begin(), locked.end()};
+  }
   bool is_before(Id a, Id b) final { return open_store_.rows().driver().id_before(a, b); }
   bool has_fixed_create_time() final;
   Ids unoffered(std::optional<PendingPlace>& place, std::size_t limit) final;

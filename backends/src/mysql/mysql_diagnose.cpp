@@ -195,7 +195,7 @@ std::vector<Finding> Connection::outbox_findings() {
   bool lack_status = false;
   if (Finding rows = checked("rows", [&] { return row_finding(statements, lack_status); }); !lack_status)
     findings.push_back(std::move(rows));
-  findings.push_back(checked("id-order", [&] { return id_order_finding(statements); }));
+  findings.push_back(checked("mixed-ids", [&] { return mixed_ids_finding(statements); }));
   findings.push_back(checked("order-index", [&] { return order_finding(statements); }));
   findings.push_back(checked("replay-index", [&] { return replay_finding(statements); }));
   if (std::optional<Finding> room = room_finding(statements)) findings.push_back(std::move(*room));

@@ -3,16 +3,19 @@
 #include "waybill/backends/mysql_outbox.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <limits>
 #include <utility>
 
 #include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
+#include "common/scheduled_changes.hpp"
 #include "common/schema/schema.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "remote/remote_writer.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -39,6 +42,27 @@ void require_transaction(MYSQL* connection, const char* what) {
 bool ends_transaction(const mysql::ServerError& error) noexcept {
   return error.number() == mysql::kDeadlock ||
          (error.code() == ErrorCode::unavailable && error.number() != mysql::kUnreadResult);
+}
+
+/// MySQL has no named lock that ends with the transaction, so each aggregate has a row of waybill_lock in its place.
+void lock_aggregates_of(mysql::Statements& statements, std::span<const NewEvent> events) {
+  constexpr std::string_view kRow = "(UNHEX(LEFT(SHA2(?, 256), 32)))";
+  const std::vector<std::string> names = remote::lock_names_of(events);
+  try {
+    backends::in_parts(names, [&](std::span<const std::string> part) {
+      const std::size_t padded = std::bit_ceil(part.size());  // So few statements serve all lengths.
+      backends::Statement& lock = statements.get_rows(texts::lock_aggregates, padded, kRow);
+      for (std::size_t at = 0; at < padded; ++at) lock.add(part[std::min(at, part.size() - 1)]);
+      lock.run();
+    });
+  } catch (const mysql::ServerError& error) {
+    if (error.code() != ErrorCode::schema && error.code() != ErrorCode::denied) throw;
+    throw StorageError(error.code(),
+                       "append can't lock the aggregate in waybill_lock; run `waybill init` and GRANT SELECT, INSERT, "
+                       "UPDATE on that table, or turn lock_aggregates off (" +
+                           std::string(error.what()) + ")",
+                       error.schema_fault());
+  }
 }
 
 /// Sets the library's automatic reconnect, and returns what it was. Oracle's mysql_options() would print a warning.
@@ -165,34 +189,58 @@ class Borrowed {
 }  // namespace mysql
 
 struct MysqlOutbox::Impl {
-  Impl(MYSQL* handle, Options options)
-      : connection(handle, std::move(options.time_zone)),
-        limits(options.limits),
-        next_id(std::move(options.next_id)),
-        digits(std::move(options.log)) {}
+  Impl(MYSQL* handle, Options given)
+      : options(std::move(given)), connection(handle, options.time_zone), digits(options.log) {}
 
+  Options options;
   mysql::Borrowed connection;
-  Limits limits;
-  IdGenerator next_id;
   mysql::DigitWatch digits;
   bool lost{false};  ///< the server took the caller's transaction away
 
-  void set_savepoint() {
+  void require_usable_transaction(const char* doing) const {
+    if (lost)
+      throw StorageError(ErrorCode::invalid,
+                         std::string(doing) +
+                             ": a deadlock or a broken connection has rolled this transaction back; roll back, call "
+                             "rolled_back() and begin again with everything that was in it");
+    require_transaction(connection.handle(), doing);
+  }
+
+  /// Work that fails leaves nothing behind, so that the caller's transaction may go on without it.
+  template <class Work>
+  auto all_or_nothing(const char* doing, Work work) {
     try {
-      connection.execute(kSavepoint, "append");
+      connection.execute(kSavepoint, doing);
     } catch (const mysql::ServerError& error) {
       lost = ends_transaction(error);
       throw;
     }
+    // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
+    require_transaction(connection.handle(), doing);
+    try {
+      return connection.with_statements(work);
+    } catch (const mysql::ServerError& error) {
+      lost = ends_transaction(error);
+      if (!lost) undo(doing);
+      throw;
+    } catch (const StorageError&) {
+      undo(doing);
+      throw;
+    }
   }
 
-  /// An append that fails leaves nothing behind, so that the caller's transaction may go on without it.
-  void undo() noexcept {
+  void undo(const char* doing) noexcept {
     try {
-      connection.execute(kBackToSavepoint, "append");
+      connection.execute(kBackToSavepoint, doing);
     } catch (const StorageError&) {
       lost = true;
     }
+  }
+
+  ChangeAnswer change(const char* doing, std::string_view event_no, std::optional<Timestamp> due) {
+    require_usable_transaction(doing);
+    return all_or_nothing(
+        doing, [&](mysql::Statements& statements) { return backends::change_scheduled(statements, event_no, due); });
   }
 };
 
@@ -207,32 +255,22 @@ AppendResult MysqlOutbox::append(const NewEvent& event) { return append(std::spa
 
 std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) {
   Impl& impl = *impl_;
-  if (impl.lost)
-    throw StorageError(ErrorCode::invalid,
-                       "append: a deadlock or a broken connection has rolled this transaction back; roll back, call "
-                       "rolled_back() and begin again with everything that was in it");
-  require_transaction(impl.connection.handle(), "append");
+  impl.require_usable_transaction("append");
   if (events.empty()) return {};
-  std::vector<NewEvent> copies;
-  backends::Batch batch{backends::prepared(events, impl.limits, impl.next_id, copies)};
-  impl.set_savepoint();
-  // Once more: a failure (a deadlock in a statement of the caller's) says nothing of the transaction, an answer does.
-  require_transaction(impl.connection.handle(), "append");
-  std::vector<AppendResult> results;
-  try {
-    results = impl.connection.with_statements([&](mysql::Statements& statements) {
-      impl.digits.look(statements, events);
-      return insert_batch(statements, batch, impl.connection.insert_facts());
-    });
-  } catch (const mysql::ServerError& error) {
-    impl.lost = ends_transaction(error);
-    if (!impl.lost) impl.undo();
-    throw;
-  } catch (const StorageError&) {
-    impl.undo();
-    throw;
-  }
-  return without_conflicts(events, std::move(results));
+  require_valid(events, impl.options.limits);
+  return without_conflicts(events, impl.all_or_nothing("append", [&](mysql::Statements& statements) {
+    if (impl.options.lock_aggregates) lock_aggregates_of(statements, events);
+    impl.digits.look(statements, events);
+    std::vector<NewEvent> copies;
+    backends::Batch batch{backends::with_ids(events, impl.options.next_id, copies)};
+    return insert_batch(statements, batch, impl.connection.insert_facts());
+  }));
+}
+
+ChangeAnswer MysqlOutbox::cancel(std::string_view event_no) { return impl_->change("cancel", event_no, std::nullopt); }
+
+ChangeAnswer MysqlOutbox::reschedule(std::string_view event_no, Timestamp due) {
+  return impl_->change("reschedule", event_no, due);
 }
 
 void MysqlOutbox::rolled_back() noexcept { impl_->lost = false; }

@@ -58,7 +58,7 @@ Finding run_server_side_check(Statements& statements, const char* name, const st
 
 std::vector<Finding> Connection::outbox_findings() {
   std::vector<Finding> findings = drift_findings(statements_, shape_rules(), backends::kJobsName);
-  findings.push_back(backends::checked("id-order", [&] { return backends::id_order_finding(statements_); }));
+  findings.push_back(backends::checked("mixed-ids", [&] { return backends::mixed_ids_finding(statements_); }));
   return findings;
 }
 

@@ -4,7 +4,9 @@
 #include "waybill/backends/postgres_outbox.hpp"
 
 #include "common/inbox/inbox_logic.hpp"
+#include "common/raw_value.hpp"
 #include "common/requests.hpp"
+#include "common/scheduled_changes.hpp"
 #include "common/schema/schema.hpp"
 #include "postgres/postgres_connection.hpp"
 #include "remote/remote_writer.hpp"
@@ -50,11 +52,17 @@ class BorrowedConnection {
   }
 
   /// Above READ COMMITTED, a duplicate that the snapshot does not show is an error, so a savepoint is set. It is left
-  /// out otherwise, because many subtransactions slow down a whole server.
+  /// out otherwise, because many subtransactions slow down a whole server. The aggregates of `to_lock` are locked
+  /// first.
   template <class Work>
-  auto in_transaction(const char* doing, Work work) {
+  auto in_transaction(const char* doing, Work work, std::span<const NewEvent> to_lock = {}) {
     require_transaction(doing);
-    if (statements_.integer(sql::postgres::reads_committed) != 0) return work();
+    std::string names;
+    for (const std::string& name : remote::lock_names_of(to_lock))
+      names += (names.empty() ? "[" : ",") + backends::json_string(name);
+    backends::Statement& first = to_lock.empty() ? statements_.get(sql::postgres::reads_committed)
+                                                 : statements_.get(sql::postgres::lock_aggregates).add(names += ']');
+    if (first_integer(first).value_or(0) != 0) return work();
     pipeline_.execute("SAVEPOINT waybill_append");
     try {
       auto result = work();
@@ -101,10 +109,25 @@ PostgresOutbox& PostgresOutbox::operator=(PostgresOutbox&&) noexcept = default;
 AppendResult PostgresOutbox::append(const NewEvent& event) { return append(std::span(&event, 1)).front(); }
 
 std::vector<AppendResult> PostgresOutbox::append(std::span<const NewEvent> events) {
-  std::vector<NewEvent> copies;
-  backends::Batch batch{backends::prepared(events, impl_->options.limits, impl_->options.next_id, copies)};
-  return without_conflicts(
-      events, impl_->in_transaction("append", [&] { return postgres::insert_batch(impl_->statements(), batch); }));
+  const Options& options = impl_->options;
+  require_valid(events, options.limits);
+  const auto insert = [&] {
+    std::vector<NewEvent> copies;
+    backends::Batch batch{backends::with_ids(events, options.next_id, copies)};
+    return postgres::insert_batch(impl_->statements(), batch);
+  };
+  const auto to_lock = options.lock_aggregates ? events : std::span<const NewEvent>{};
+  return without_conflicts(events, impl_->in_transaction("append", insert, to_lock));
+}
+
+ChangeAnswer PostgresOutbox::cancel(std::string_view event_no) {
+  return impl_->in_transaction("cancel",
+                               [&] { return backends::change_scheduled(impl_->statements(), event_no, std::nullopt); });
+}
+
+ChangeAnswer PostgresOutbox::reschedule(std::string_view event_no, Timestamp due) {
+  return impl_->in_transaction("reschedule",
+                               [&] { return backends::change_scheduled(impl_->statements(), event_no, due); });
 }
 
 struct PostgresInbox::Impl : postgres::BorrowedConnection {

@@ -30,6 +30,9 @@ constexpr std::size_t kMinCandidatesPerPage = 50;
 /// Claims from this size on take short cuts; smaller ones gain nothing by them.
 constexpr std::size_t kMinClaimSizeForShortcut = 32;
 constexpr Pacing kFullScanPacing{20, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
+/// A subscription locks a delayed event for a moment when it falls due, just when a route comes for it too. The end of
+/// that lock changes no row, so nothing would wake the route before its next poll.
+constexpr Duration kPauseAfterMissedLock = std::chrono::milliseconds{50};
 constexpr std::int32_t kInt32Max = std::numeric_limits<std::int32_t>::max();
 
 /// Returns how many candidates to read next. With ordering each candidate costs a look-up in its aggregate, so the
@@ -59,6 +62,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, ClaimIndexFront fro
   candidate_reader_.begin_claim(std::move(front), request.partitions);
   order_check_.begin_claim(request.dead_head);
   exhausted_aggregates_.clear();
+  has_missed_newly_due_ = false;
   aggregate_by_hint_id_.clear();
   return run_passes(request, connection_.now());
 }
@@ -117,6 +121,8 @@ void ClaimScanner::end_passes() {
   const bool none_waits = candidate_reader_.front().is_known_empty(Kind::scheduled_later) &&
                           candidate_reader_.front().is_known_empty(Kind::retry_later);
   if (left() > 0 && !result_.more && !none_waits) result_.next_due = first_time(statements_.named("next_due"));
+  if (has_missed_newly_due_)
+    result_.next_due = std::min(result_.next_due.value_or(Timestamp::max()), now_ + kPauseAfterMissedLock);
   if (scans_from_start_) full_scan_pacer_.end();
   std::sort(result_.events.begin(), result_.events.end(),
             [this](const Event& a, const Event& b) { return id_before_(a.id, b.id); });
@@ -297,6 +303,9 @@ ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& c
     }
   }
   counts.claimed = lock_and_claim(chosen, chosen.size());
+  if (!are_retries && counts.claimed < chosen.size())
+    for (const Candidate* one : chosen)
+      has_missed_newly_due_ = has_missed_newly_due_ || one->due_at > now_ - std::chrono::seconds{1};
   return counts;
 }
 

@@ -87,6 +87,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   Candidates new_candidates_;                               ///< The new events to take, if none has to be skipped.
   std::set<Candidate::AggregateKey> exhausted_aggregates_;  ///< Aggregates in which a hint can find nothing more.
   bool scans_from_start_{true};                             ///< The claim scans from the start of the index.
+  bool has_missed_newly_due_{false};  ///< Somebody may have locked an event that fell due within the last second.
   /// The aggregate of each hint that was looked up, or nullopt if its row is gone.
   std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>> aggregate_by_hint_id_;
   // These are kept between claims.

@@ -8,11 +8,11 @@ namespace waybill::remote {
 Timestamp Connection::now() {
   using std::chrono::steady_clock;
   if (clock_ != nullptr) return clock_->now();
-  const auto asked = steady_clock::now();
   if (server_time_measured_at_ == steady_clock::time_point{} ||
-      asked - server_time_measured_at_ > std::chrono::seconds{1}) {
+      steady_clock::now() - server_time_measured_at_ > std::chrono::seconds{1}) {
     server_time_ = first_time(statements().named("server_time")).value_or(server_time_);
-    server_time_measured_at_ = asked + (steady_clock::now() - asked) / 2;  // Assume half a round trip.
+    // The result must never be ahead of the server, or a subscription could take an event that can still be cancelled.
+    server_time_measured_at_ = steady_clock::now();
   }
   return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - server_time_measured_at_);
 }

@@ -6,6 +6,7 @@
 #include "common/schema/archive_columns.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
+#include "remote/remote_locks.hpp"
 #include "remote/remote_operations.hpp"
 #include "waybill/lifecycle.hpp"
 
@@ -43,6 +44,15 @@ std::size_t purge_with_daily_counts(backends::Table& events, const backends::Rem
       lock_removable_events(events, *scope.keys, before, limit - archived.size());
   purge_rows(statements, backends::EventTable::main, cursor, finished);
   return archived.size() + finished.size();
+}
+
+/// An event brings at most one row of waybill_lock, so deleting as many as events keeps that table the smaller one. It
+/// has a transaction of its own: should MariaDB take it for part of a deadlock, it is the lightest, and so the victim.
+void forget_locks(Store& store, std::size_t most) {
+  if (!has_lock_table(store.rows())) return;
+  // `doctor` reports a missing table or privilege, and neither may stop the purge.
+  backends::tolerating({ErrorCode::schema, ErrorCode::denied},
+                       [&] { store.write("purge", [&] { store.rows().named("forget_locks").add(most).run(); }); });
 }
 
 }  // namespace
@@ -102,6 +112,7 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
     if (count != 0) add_to_counter(table.upkeep(), "purged", static_cast<std::int64_t>(count));
     return count;
   });
+  if (purged != 0) forget_locks(store, purged);
   // The call that finishes the purge also deletes the old rows of the history of attempts.
   if (scope.rest && purged < limit)
     store.write("purge", [&] { store.rows().named("forget_attempts").add(before, store.table().traits().name).run(); });

@@ -41,6 +41,14 @@ void bind_event_row(Statement& rows, const NewEvent& event) {
 
 }  // namespace
 
+std::vector<std::string> lock_names_of(std::span<const NewEvent> events) {
+  std::vector<std::string> names;
+  for (const NewEvent& event : events) names.push_back(event.aggregate_type + '/' + event.aggregate_id);
+  std::sort(names.begin(), names.end());
+  names.erase(std::unique(names.begin(), names.end()), names.end());
+  return names;
+}
+
 std::size_t BatchWriter::bytes_of(const NewEvent& event) {
   return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverheadBytes;
 }

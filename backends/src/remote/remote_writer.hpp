@@ -14,6 +14,9 @@
 
 namespace waybill::remote {
 
+/// Returns the names by which a writer locks the events' aggregates. They are sorted, so that two lists can't deadlock.
+[[nodiscard]] std::vector<std::string> lock_names_of(std::span<const NewEvent> events);
+
 /// Appends one batch within a transaction.
 ///
 /// The server assigns the missing ids, in the order of the batch. So ids follow the order of the transactions that

@@ -7,12 +7,14 @@
 
 #include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
+#include "common/scheduled_changes.hpp"
 #include "common/schema/schema.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_rules.hpp"
 #include "sqlite/sqlite_writer.hpp"
+#include "sqlite/times/sqlite_units.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -165,6 +167,19 @@ struct SqliteOutbox::Impl {
     }
   }
 
+  /// The write lock is taken before anything is read, since a transaction that has read can't wait for it.
+  ChangeAnswer change(const char* doing, std::string_view event_no, std::optional<Timestamp> due) {
+    require_transaction(connection, doing);
+    return reporting_damage(connection, [&] {
+      statements.get(sql::sqlite::lock_for_writing).run();
+      return backends::change_scheduled(statements, event_no, due, [&](Event& event) {
+        const Timestamp now = asked.clock->now();
+        if (sqlite::put_in_units(event, now)) sqlite::write_times(statements, event);
+        return now;
+      });
+    });
+  }
+
   /// As for a store's own connections, a checkpoint is due at half of the WAL's share, or sooner on a full disk.
   void limit_wal() {
     Configuration* configuration = Configurations::find(connection);
@@ -196,8 +211,9 @@ AppendResult SqliteOutbox::append(const NewEvent& event) { return append(std::sp
 
 std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events) {
   require_transaction(impl_->connection, "append");
+  require_valid(events, impl_->asked.limits);
   std::vector<NewEvent> copies;
-  backends::Batch batch{backends::prepared(events, impl_->asked.limits, impl_->asked.next_id, copies)};
+  backends::Batch batch{backends::with_ids(events, impl_->asked.next_id, copies)};
   return reporting_damage(impl_->connection, [&] {
     if (impl_->is_bounded()) {
       impl_->follow_rules();
@@ -208,6 +224,12 @@ std::vector<AppendResult> SqliteOutbox::append(std::span<const NewEvent> events)
     impl_->drops.report(impl_->asked.log);
     return without_conflicts(events, std::move(results));
   });
+}
+
+ChangeAnswer SqliteOutbox::cancel(std::string_view event_no) { return impl_->change("cancel", event_no, std::nullopt); }
+
+ChangeAnswer SqliteOutbox::reschedule(std::string_view event_no, Timestamp due) {
+  return impl_->change("reschedule", event_no, due);
 }
 
 void SqliteOutbox::configure(sqlite3* connection, Duration busy_timeout) {

@@ -136,6 +136,10 @@ class ISubscriptionTables {
   /// Works like event_ids(), but returns only the ids from `first` to `last` that have no mark.
   [[nodiscard]] virtual Ids unmarked(Id first, Id last, std::size_t limit) = 0;
 
+  /// Locks the events until the transaction ends, and returns those that somebody else has locked, without waiting. It
+  /// is called within write(). The default suits a store that has one writer at a time.
+  [[nodiscard]] virtual Ids try_lock_events(IdList /*events*/) { return {}; }
+
   // The defaults of the next four methods suit a store whose ids rise in the order of commits and are never reused.
 
   /// The order of ids in queues and marks.

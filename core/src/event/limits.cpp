@@ -11,6 +11,7 @@
 #include "waybill/detail/checked_event.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
+#include "waybill/scheduled_change.hpp"
 
 namespace waybill {
 namespace {
@@ -116,6 +117,10 @@ std::optional<FieldError> first_violation(const NewEvent& event, const Limits& l
 }
 
 }  // namespace
+
+void detail::require_storable_due_time(std::optional<Timestamp> due) {
+  if (const auto error = time_error("next_retry_time", due)) throw InvalidEvent(error->field, error->message);
+}
 
 std::span<const FieldLimit> field_limits() noexcept { return kFieldLimits; }
 

@@ -41,6 +41,12 @@ class EventCache {
   /// Returns the events in the order of `ids`, with nullptr for one that is gone. It stops early at `most_bytes`,
   /// unless that is 0.
   [[nodiscard]] std::vector<const Event*> read(const Ids& ids, std::size_t most_bytes);
+  /// Locks those of the events from read() that have reached their first due time, and has the next read() fetch them
+  /// again. The application may have cancelled or moved one just before that time, and not have committed yet. Returns
+  /// whether there were any, whose pointers are then invalid.
+  [[nodiscard]] bool lock_newly_due(const std::vector<const Event*>& events, Timestamp now);
+  /// Returns whether that has found the event locked by somebody else, so that it has to wait.
+  [[nodiscard]] bool is_locked_by_others(Id event) const { return locked_by_others_.contains(event); }
 
  private:
   void load(const Ids& ids, std::size_t most_bytes);
@@ -48,6 +54,8 @@ class EventCache {
   Tables& tables_;
   ReadMode read_mode_;
   std::unordered_map<Id, std::optional<Event>> events_;
+  std::unordered_set<Id> tried_to_lock_;
+  std::unordered_set<Id> locked_by_others_;
 };
 
 /// Returns true if the delivery must not be attempted, because its event is gone or was withdrawn before it began.

@@ -8,6 +8,7 @@
 #include "queue.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/claim_selection.hpp"
+#include "waybill/scheduled_change.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -17,6 +18,12 @@ namespace {
 constexpr std::size_t kMaxDueWaitingForGate = 100;
 /// So many scheduled deliveries of one aggregate are searched for those that are due. No index has them by their times.
 constexpr std::size_t kMaxScheduledReadPerAggregate = 200;
+
+/// Returns when to look again at a due event whose row is locked. Mostly a route is claiming it, which takes moments.
+Timestamp next_look_at_locked(const Event& event, Timestamp now) {
+  using namespace std::chrono_literals;
+  return now + std::clamp<Duration>(now - event.next_retry_time.value_or(now), 50ms, 2s);
+}
 
 /// Returns whether the gate lets the delivery go, and counts it if so.
 bool try_take_quota(EndpointQuota& quota, const HeldDelivery& row, const Event& event) {
@@ -115,6 +122,19 @@ void EventCache::load(const Ids& ids, std::size_t most_bytes) {
         (mark != marks.end() && is_offered(mark->second, event, tables_.has_fixed_create_time())))
       kept = std::move(event);
   }
+}
+
+// Many writers give every event the due time "now". Nobody could change such an event, so it is spared the lock.
+bool EventCache::lock_newly_due(const std::vector<const Event*>& events, Timestamp now) {
+  Ids due;
+  for (const Event* event : events)
+    if (event != nullptr && event->publish_status == Status::pending && detail::has_first_due_time(*event) &&
+        event->next_retry_time > event->update_time && is_due(*event, now) && tried_to_lock_.insert(event->id).second)
+      due.push_back(event->id);
+  if (due.empty()) return false;
+  for (const Id id : tables_.try_lock_events(due)) locked_by_others_.insert(id);
+  for (const Id id : due) events_.erase(id);
+  return true;
 }
 
 // Gives the scheduled deliveries among those that are due their places in their aggregates.
@@ -318,6 +338,8 @@ std::vector<const Event*> DeliveryQueue::read_candidate_events(std::vector<Candi
   ids.reserve(candidates.size());
   for (const Candidate& one : candidates) ids.push_back(one.row.event);
   std::vector<const Event*> events = cache.read(ids, request.max_bytes);
+  ids.resize(events.size());
+  if (cache.lock_newly_due(events, txn_.now)) events = cache.read(ids, 0);
   Ids changed;
   Ids withdrawn;
   std::size_t unchanged = events.size();
@@ -374,15 +396,17 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
     const bool behind = stopped.contains(one.row.aggregate) || follows(first_rejoined, one.row) ||
                         (!one.is_held && follows(first_held, one.row));
     const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
-    if (!behind && !scheduled && try_take_quota(quota, one.row, *events[at])) {
+    const std::optional<Timestamp> later =
+        !scheduled && cache.is_locked_by_others(one.row.event) ? next_look_at_locked(*events[at], txn_.now) : scheduled;
+    if (!behind && !later && try_take_quota(quota, one.row, *events[at])) {
       add_to_claim(claim, subscription_id_, *events[at], std::move(one.row), one.is_held,
                    attempt_limit(subscription, *events[at], attempts));
       continue;
     }
     if (ordered) stopped.insert(one.row.aggregate);
-    refused += behind || scheduled ? 0 : 1;
-    if (one.is_held && (behind ? waits_for_predecessor(one.row) : !scheduled)) continue;  // Its row is right as it is.
-    one.row.due = behind ? HeldDelivery::kNever : scheduled.value_or(txn_.now);
+    refused += behind || later ? 0 : 1;
+    if (one.is_held && (behind ? waits_for_predecessor(one.row) : !later)) continue;  // Its row is right as it is.
+    one.row.due = behind ? HeldDelivery::kNever : later.value_or(txn_.now);
     if (!behind && scheduled) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
     if (!one.is_held) leaving.push_back(one.row.event);
     waiting.push_back(std::move(one.row));

@@ -13,6 +13,18 @@ INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_
     next_retry_time, create_time, update_time, publish_status, retry_count, version, deleted)
 VALUES {rows}
 
+-- name: lock_aggregates
+-- Unlike a plain INSERT, this takes an exclusive lock on a row that exists, and none on a gap.
+INSERT INTO waybill_lock (name) VALUES {rows} ON DUPLICATE KEY UPDATE name = name
+
+-- name: forget_locks
+-- ? limit. It waits for no writer.
+DELETE l FROM (SELECT name FROM waybill_lock LIMIT ? FOR UPDATE SKIP LOCKED) AS unused
+STRAIGHT_JOIN waybill_lock AS l FORCE INDEX (PRIMARY) ON l.name = unused.name
+
+-- name: lock_event
+SELECT {columns} FROM biz_outbox_event WHERE id = ? FOR UPDATE
+
 -- name: insert_facts
 -- No session can change it.
 SELECT @@max_allowed_packet

@@ -53,14 +53,15 @@ SELECT true, 'nobody reads the replication slot ' || string_agg(format('%s, whic
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL AND NOT pg_is_in_recovery() HAVING COUNT(*) > 0
 
 -- name: check_function
--- The current waybill_append names its table with the schema. The last column says whether this role may replace it.
+-- The current waybill_append names its table with the schema, and locks the aggregate. The last column says whether this
+-- role may replace it.
 SELECT is_old, CASE WHEN is_old THEN 'waybill_append is of an older waybill or another schema, and may write to the '
-                                     'wrong table or never return' ELSE 'waybill_append is current' END,
+                                     'wrong table, out of order, or never return' ELSE 'waybill_append is current' END,
        'run `waybill init` as ' || proowner::regrole || ', which replaces it and blocks no writer',
        pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')
 FROM (SELECT proowner, pronamespace, strpos(replace(prosrc, '"', ''), 'INTO ' || replace(
                  (pg_identify_object('pg_class'::regclass, to_regclass('biz_outbox_event'), 0)).identity, '"', '')) = 0
-             AS is_old
+             OR strpos(prosrc, 'waybill.locks') = 0 AS is_old
       FROM pg_proc WHERE proname = 'waybill_append' AND pg_function_is_visible(oid)) AS functions
 ORDER BY is_old LIMIT 1
 

@@ -32,7 +32,7 @@ CREATE OR REPLACE FUNCTION waybill_partition(aggregate_id text) RETURNS integer 
 
 -- Appends an event for plain SQL. It answers inserted, duplicate or cancelled, and raises an error at a conflict, by
 -- the rules of the C++ library's repetition_of(). The number is looked up in a statement of its own, since the
--- INSERT's snapshot does not show a row that it had to wait for.
+-- INSERT's snapshot does not show a row that it had to wait for. It locks the aggregate as lock_aggregates does.
 -- The function names its tables with their schema and sets no search_path, so a trigger on them has the caller's. The
 -- loop repeats after a purge or an id that was taken. A function that was made SECURITY DEFINER stays so.
 DO $create$
@@ -57,10 +57,17 @@ DO $create$
         e record;
         rounds CONSTANT integer := 100;
         tracing text[] := ARRAY['traceparent', 'tracestate'];
+        lock_key bigint := hashtextextended(aggregate_type || '/' || aggregate_id, 0);
+        held text := COALESCE(current_setting('waybill.locks', true), '');
     BEGIN
         IF '' IN (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel) THEN
             RAISE invalid_parameter_value USING MESSAGE = 'waybill_append: event_no, aggregate_type, aggregate_id, '
                 'event_type, event_source and publish_channel must not be empty';
+        END IF;
+        IF current_setting('waybill.lock_aggregates', true) IS DISTINCT FROM 'off'
+           AND strpos(held, to_hex(lock_key)) = 0
+           AND length(held) < 16 * current_setting('max_locks_per_transaction')::integer THEN
+            PERFORM pg_advisory_xact_lock(lock_key), set_config('waybill.locks', held || to_hex(lock_key), true);
         END IF;
         FOR round IN 1 .. rounds LOOP
             INSERT INTO @events (event_no, aggregate_type, aggregate_id, event_type, event_payload,

@@ -45,6 +45,10 @@ CROSS JOIN biz_outbox_event ON event_no = wanted
 SELECT {columns} FROM (SELECT value AS wanted FROM json_each(?1))
 CROSS JOIN biz_outbox_event_archive ON event_no = wanted
 
+-- name: lock_for_writing
+-- It changes nothing, but makes a deferred transaction the writer.
+UPDATE biz_outbox_event SET version = version WHERE 0
+
 -- name: archive_in_use
 SELECT EXISTS (SELECT 1 FROM biz_outbox_event_archive)
 

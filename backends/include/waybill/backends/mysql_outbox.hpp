@@ -15,6 +15,7 @@
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/new_event.hpp"
+#include "waybill/scheduled_change.hpp"
 #include "waybill/telemetry.hpp"
 
 // The CMake package says which client library Waybill was built with. A MYSQL* of the other has another layout.
@@ -40,6 +41,9 @@ class MysqlOutbox {
     /// The store's MysqlOptions::time_zone. It is only needed by a user who may not read waybill_note.
     std::string time_zone{};
     IdGenerator next_id{};  ///< If it is empty, the database gives the ids.
+    /// append() locks the events' aggregates until the transaction ends, so that their events keep the order of the
+    /// commits. A writer that always locks the aggregate's own row first can turn that off.
+    bool lock_aggregates{true};
   };
   /// Throws StorageError `schema` when the tables are not there, `invalid` for another character set.
   explicit MysqlOutbox(MYSQL* connection) : MysqlOutbox(connection, Options{}) {}
@@ -58,6 +62,11 @@ class MysqlOutbox {
   /// is newer than the transaction.
   AppendResult append(const NewEvent& event);
   std::vector<AppendResult> append(std::span<const NewEvent> events);
+
+  /// Cancel a delayed event that is not yet due, or give it another time. The change is part of the caller's
+  /// transaction, and errors are as for append().
+  ChangeAnswer cancel(std::string_view event_no);
+  ChangeAnswer reschedule(std::string_view event_no, Timestamp due);
 
   /// The caller has rolled back and begins again.
   void rolled_back() noexcept;

@@ -13,6 +13,7 @@
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/new_event.hpp"
+#include "waybill/scheduled_change.hpp"
 
 struct pg_conn;  // libpq calls this type PGconn.
 
@@ -28,6 +29,9 @@ class PostgresOutbox {
     Limits limits{};
     std::string schema{};   ///< The store's `schema`. If it is empty, the connection's search_path decides.
     IdGenerator next_id{};  ///< If it is empty, the database gives the ids.
+    /// append() locks the events' aggregates until the transaction ends, so that their events keep the order of the
+    /// commits. A writer that always locks the aggregate's own row first can turn that off.
+    bool lock_aggregates{true};
   };
   /// Throws StorageError `schema` if the tables are missing (`waybill init`), and `invalid` for another encoding.
   explicit PostgresOutbox(pg_conn* connection) : PostgresOutbox(connection, Options{}) {}
@@ -42,6 +46,11 @@ class PostgresOutbox {
   /// and for an id that is taken; other events of the list may then stay in the transaction.
   AppendResult append(const NewEvent& event);
   std::vector<AppendResult> append(std::span<const NewEvent> events);
+
+  /// Cancel a delayed event that is not yet due, or give it another time. The change is part of the caller's
+  /// transaction, and errors are as for append().
+  ChangeAnswer cancel(std::string_view event_no);
+  ChangeAnswer reschedule(std::string_view event_no, Timestamp due);
 
  private:
   struct Impl;

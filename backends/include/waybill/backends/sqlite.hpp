@@ -15,6 +15,7 @@
 #include "waybill/new_event.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/routing.hpp"
+#include "waybill/scheduled_change.hpp"
 #include "waybill/table_model.hpp"
 #include "waybill/time.hpp"
 
@@ -121,6 +122,11 @@ class SqliteOutbox {
   /// back. Throws EventConflict if another event has the number.
   AppendResult append(const NewEvent& event);
   std::vector<AppendResult> append(std::span<const NewEvent> events);
+
+  /// Cancel a delayed event that is not yet due, or give it another time. The change is part of the caller's
+  /// transaction, and errors are as for append().
+  ChangeAnswer cancel(std::string_view event_no);
+  ChangeAnswer reschedule(std::string_view event_no, Timestamp due);
 
   /// What a connection that shares the file should have: our busy handler (short naps instead of SQLite's growing
   /// ones), synchronous=FULL, and checkpoints under the write lock in place of the automatic ones (SQLite before 3.51.3

@@ -24,6 +24,7 @@
 #include "waybill/manual_clock.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/relay_service.hpp"
+#include "waybill/scheduled_change.hpp"
 #include "waybill/store.hpp"
 
 namespace waybill::testing {
@@ -75,6 +76,13 @@ class TestRelay {
   /// Has the form of SqliteOutbox::append(). Throws InvalidEvent and EventConflict.
   AppendResult append(const NewEvent& event) {
     return without_conflicts({&event, 1}, repository_->append({&event, 1})).front();
+  }
+
+  /// These two have the forms of SqliteOutbox's, and go by the test's clock.
+  ChangeAnswer cancel(std::string_view event_no) { return change(event_no, std::nullopt); }
+  ChangeAnswer reschedule(std::string_view event_no, Timestamp due) {
+    detail::require_storable_due_time(due);
+    return change(event_no, detail::ClockReadings{.test = clock_->now()}.test_time_of(due));
   }
 
   /// Delivers until nothing is due, while the clock stands. Returns how many events arrived. Throws EndlessRun.
@@ -167,6 +175,18 @@ class TestRelay {
     service.dead_head = options.dead_head;
     service.retry = options.retry;
     return service;
+  }
+
+  ChangeAnswer change(std::string_view event_no, std::optional<Timestamp> due) {
+    const std::optional<Event> event = repository().find(event_no);
+    if (!event) return ChangeAnswer::unknown;
+    const ChangeAnswer answer = detail::answer_to_change(*event, due, clock_->now());
+    if (answer != ChangeAnswer::done) return answer;
+    EventFilter filter;
+    filter.event_no = event_no;
+    (void)(due ? repository_->set_due_time(filter, *due, 1)
+               : repository_->cancel(filter, detail::kCancelledByApplication, 1));
+    return answer;
   }
 
   [[noreturn]] void throw_too_many_attempts() {

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/dialect.hpp"
+#include "common/schema/drift.hpp"
 #include "common/schema/table_shape.hpp"
 #include "common/text_lists.hpp"
 
@@ -24,7 +25,7 @@ AddedColumns added_columns(Statements& statements, const std::string& table) {
     known.clear();
     for (const auto& [field, column] : model->columns) known.push_back(column);
   }
-  known.emplace_back("archive_time");
+  known.insert(known.end(), {"archive_time", kInsertTimeColumn});
   AddedColumns added = read_columns(statements, table).columns;
   std::erase_if(added, [&](const auto& one) {
     return one.generated || std::count(known.begin(), known.end(), to_lower_ascii(one.name)) != 0;

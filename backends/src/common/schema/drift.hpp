@@ -12,6 +12,8 @@ namespace waybill::backends {
 
 inline constexpr const char* kOutboxName = "biz_outbox_event";
 inline constexpr const char* kJobsName = "biz_message_event";
+/// MySQL's outbox has this column only to show reversed ids. Its lack is no finding, but `init` adds it.
+inline constexpr const char* kInsertTimeColumn = "insert_time";
 
 enum class TypeKind { integer, text, json, time, other };
 /// A server's type. `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
@@ -87,8 +89,8 @@ struct TableDrift {
                                                   const std::string& table);
 /// Implements Table::writer_findings(): the drift of the statements' table, and mistakes seen in its newest rows.
 [[nodiscard]] std::vector<Finding> own_writer_findings(Statements& statements, const DriftCheckRules& rules);
-/// Warns `doctor` if writers assign their own ids and those contradict the order of the newest events' times.
-[[nodiscard]] Finding id_order_finding(Statements& statements);
+/// Warns `doctor` if some writers assign their own ids, and others leave them to the database.
+[[nodiscard]] Finding mixed_ids_finding(Statements& statements);
 
 /// Explains why the key can't be created, and what to do about it.
 [[nodiscard]] std::string duplicate_values_advice(const std::string& table, const KeyDrift& key);

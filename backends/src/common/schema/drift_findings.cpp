@@ -9,6 +9,8 @@
 
 #include "common/findings.hpp"
 #include "common/schema/drift.hpp"
+#include "common/schema/first_notes.hpp"
+#include "common/schema/table_facts.hpp"
 #include "common/text_lists.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
@@ -155,36 +157,55 @@ struct RowWithWriterAssignedId {
   std::string aggregate;
   std::string source;
   std::string event_no;
+  std::optional<Timestamp> insert_time;
 };
 
 /// Returns the newest rows, the highest id first, as far as their ids are large enough to contain a time.
 std::vector<RowWithWriterAssignedId> rows_with_writer_ids(Statements& statements) {
-  constexpr std::string_view kWhat = "id, create_time, aggregate_type, aggregate_id, event_source, event_no";
   std::vector<RowWithWriterAssignedId> rows;
-  Statement& newest = statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}});
-  for (const Query row(newest); row->next() && row->count(0) >= kMinWriterAssignedId;)
+  const auto highest = highest_event_id(statements, statements.texts().table);
+  if (static_cast<std::uint64_t>(highest.value_or(0)) < kMinWriterAssignedId) return rows;
+  const bool has_insert_time = read_columns(statements, kOutboxName).column(kInsertTimeColumn) != nullptr;
+  const std::string what = std::string("id, create_time, aggregate_type, aggregate_id, event_source, event_no, ") +
+                           (has_insert_time ? kInsertTimeColumn : "NULL");
+  const auto newest = statements.prepare(statements.text("newest_rows"), {{"what", what}});
+  for (const Query row(*newest); row->next() && row->count(0) >= kMinWriterAssignedId;)
     rows.push_back({row->count(0), row->time(1), std::string(row->text(2)) + " " + std::string(row->text(3)),
-                    std::string(row->text(4)), std::string(row->text(5))});
+                    std::string(row->text(4)), std::string(row->text(5)), row->optional_time(6)});
   return rows;
 }
 
-/// Finds a writer that leaves its ids to the database beside writers that assign Snowflake ids. A large gap between two
-/// ids shows a Snowflake id. Two consecutive ids from different sources, or more than a second apart, show the
-/// database's counter, since Snowflake ids are consecutive only if one process made them in one millisecond.
-std::optional<Finding> mixed_ids_finding(const std::vector<RowWithWriterAssignedId>& rows) {
-  const auto own = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
-    return later.id - one.id >= kMinSnowflakeIdGap;
-  });
-  const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
-    return later.id - one.id == 1 &&
-           (later.source != one.source || later.create_time - one.create_time > std::chrono::seconds{1});
-  });
-  if (own == rows.end() || given == rows.end()) return std::nullopt;
-  return Finding{
-      Finding::Level::warning, "mixed-ids",
-      "event " + own->event_no + " has an id of its writer's own, and the database gave the id of " + given->event_no +
-          "; the database gives the ids that such a writer makes next, whose INSERT then fails",
-      "give all writers the same generator of ids (docs/concepts/events.md), or leave all ids to the database"};
+/// Returns whether `one` was written after `next`, which has the higher id. Times that differ by much are ignored,
+/// because they are in different zones, or a writer has set them.
+bool is_reversed(const RowWithWriterAssignedId& one, const RowWithWriterAssignedId& next) {
+  using namespace std::chrono_literals;
+  if (next.id - one.id < kMinSnowflakeIdGap) return false;
+  if (one.insert_time && next.insert_time && one.insert_time != next.insert_time)
+    return *next.insert_time < *one.insert_time && *one.insert_time - *next.insert_time < 10min;
+  // NOW() leaves the fraction out, so its time can't be compared with one that has it.
+  const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
+  return next.create_time < one.create_time && one.create_time - next.create_time < 1min &&
+         is_whole(one.create_time) == is_whole(next.create_time);
+}
+
+// Ids decide the order of delivery, so an event must not have a lower id than an earlier one of its aggregate. Only ids
+// that writers have assigned are checked: beside the database's own, `put` may have set any create_time, and the
+// server's clock may have been set back. The finding ends after a day, so that it ends when the writers are mended.
+void add_reversed_ids_finding(Statements& statements, std::vector<Finding>& findings) {
+  const Timestamp since = SystemClock{}.now() - std::chrono::days{1};
+  std::map<std::string, RowWithWriterAssignedId> higher;  // For each aggregate, the event with the next higher id.
+  for (const RowWithWriterAssignedId& one : rows_with_writer_ids(statements)) {
+    RowWithWriterAssignedId& next = higher.try_emplace(one.aggregate, one).first->second;
+    if (one.create_time > since && is_reversed(one, next)) {
+      findings.push_back({Finding::Level::warning, "id-order",
+                          "event " + one.event_no + " of " + one.aggregate + " was written after " + next.event_no +
+                              ", but has the lower id, and ids decide the order; Snowflake ids of several servers do "
+                              "that",
+                          "leave the id to the database, and keep yours in event_no (docs/concepts/delivery.md)"});
+      return;
+    }
+    next = one;
+  }
 }
 
 }  // namespace
@@ -199,7 +220,8 @@ std::string duplicate_values_advice(const std::string& table, const KeyDrift& ke
 
 std::vector<Finding> drift_findings(Statements& statements, const DriftCheckRules& rules, const std::string& table) {
   std::vector<Finding> findings;
-  for (const TableDrift& drift : drift_of(statements, rules, table)) {
+  for (TableDrift& drift : drift_of(statements, rules, table)) {
+    std::erase_if(drift.columns, [](const ColumnDrift& one) { return one.repaired.name == kInsertTimeColumn; });
     add_null_row_findings(drift, findings);
     if (drift.is_application_owned) {
       add_delivery_obstacle_findings(drift, findings);
@@ -226,34 +248,31 @@ std::vector<Finding> own_writer_findings(Statements& statements, const DriftChec
   tolerating({ErrorCode::corrupt, ErrorCode::schema}, [&] {
     findings = drift_findings(statements, rules, table);
     // After an error, the columns that this check reads may be gone.
-    if (!has_error(findings)) add_float_id_finding(statements, findings);
+    if (has_error(findings)) return;
+    add_float_id_finding(statements, findings);
+    if (table == kOutboxName) add_reversed_ids_finding(statements, findings);
   });
   return findings;
 }
 
-// Warns if an event has a lower id than an earlier event of its aggregate, since ids decide the order of delivery. Only
-// ids that writers have assigned are checked: beside the database's own ids, `put` may have set any create_time. Times
-// that differ by a minute or more are ignored, because they were set explicitly or are in different zones.
-Finding id_order_finding(Statements& statements) {
-  constexpr std::chrono::minutes kLargestSkew{1};
-  // NOW() leaves the fraction out, so its time can't be compared with one that has it.
-  const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
-  std::map<std::string, RowWithWriterAssignedId> next;  // For each aggregate, the event with the next higher id.
+// A large gap between two ids shows a Snowflake id. Two consecutive ids from different sources, or more than a second
+// apart, show the database's counter, since Snowflake ids are consecutive only if one process made them in one
+// millisecond.
+Finding mixed_ids_finding(Statements& statements) {
   const std::vector<RowWithWriterAssignedId> rows = rows_with_writer_ids(statements);
-  for (const RowWithWriterAssignedId& one : rows) {
-    const auto [place, is_first] = next.try_emplace(one.aggregate, one);
-    const RowWithWriterAssignedId& later = place->second;
-    if (!is_first && later.id - one.id >= kMinSnowflakeIdGap && later.create_time < one.create_time &&
-        one.create_time - later.create_time < kLargestSkew && is_whole(one.create_time) == is_whole(later.create_time))
-      return {
-          Finding::Level::warning, "id-order",
-          "event " + one.event_no + " of " + place->first + " was written after " + later.event_no +
-              ", but has the lower id, and ids decide the order; Snowflake ids of several servers do that",
-          "leave the id to the database, and lock the aggregate's row before the INSERT (docs/concepts/delivery.md)"};
-    place->second = one;
-  }
-  return mixed_ids_finding(rows).value_or(
-      Finding{Finding::Level::ok, "id-order", "the newest ids are in the order of their times", {}});
+  const auto own = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
+    return later.id - one.id >= kMinSnowflakeIdGap;
+  });
+  const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
+    return later.id - one.id == 1 &&
+           (later.source != one.source || later.create_time - one.create_time > std::chrono::seconds{1});
+  });
+  if (own == rows.end() || given == rows.end())
+    return {Finding::Level::ok, "mixed-ids", "the newest ids have one source", {}};
+  return {Finding::Level::warning, "mixed-ids",
+          "event " + own->event_no + " has an id of its writer's own, and the database gave the id of " +
+              given->event_no + "; the database gives the ids that such a writer makes next, whose INSERT then fails",
+          "give all writers the same generator of ids (docs/concepts/events.md), or leave all ids to the database"};
 }
 
 }  // namespace waybill::backends

@@ -153,7 +153,7 @@ bool exists_in_same_folder(const std::filesystem::path& path, const std::filesys
 std::vector<Finding> outbox_findings(Statements& statements) {
   const bool there = has_index(statements, "idx_outbox_published");
   std::vector<Finding> findings = drift_findings(statements, drift_check_rules(), backends::kJobsName);
-  findings.push_back(checked("id-order", [&] { return id_order_finding(statements); }));
+  findings.push_back(checked("mixed-ids", [&] { return mixed_ids_finding(statements); }));
   findings.push_back(
       {Level::ok, "replay-index", there ? "there" : "not there; made when a zmq+pub: route first replays", {}});
   return findings;
