@@ -14,7 +14,7 @@ waybill_sources_in(waybill_backends src/common/inbox memory_inbox)
 waybill_sources_in(waybill_backends src/common/rules option_rules)
 waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings first_notes init_run schema
   table_facts table_maker table_shape)
-waybill_sources_in(waybill_backends src/common/times column_times stored_ages time_zone zone_watch)
+waybill_sources_in(waybill_backends src/common/times column_times stored_ages time_zone zone_question zone_watch)
 waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks referenced_rows removable_row_finder
   removal_scope)
 waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)
@@ -114,7 +114,7 @@ if(WAYBILL_WITH_LOG)
   endif()
 endif()
 
-waybill_sources_in(waybill_backends src/survey outbox_table survey)
+waybill_sources_in(waybill_backends src/survey driver_zone outbox_table survey)
 foreach(store IN ITEMS sqlite mysql postgres)
   string(TOUPPER ${store} switch)
   if(WAYBILL_WITH_${switch})
@@ -133,7 +133,7 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
   shape adopted_filters adopted_sql adopted_table adopted_views repetitions sql_template table_facts unoffered zone_watch
-  mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms
+  mysql_cluster mysql_setup mysql_tls mysql_zone zone_question sqlite_losses sqlite_time_forms
   _clock _upkeep /queries adopted_copies adopted_delivery_key adopted_registration mysql_store
   postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table
   sqlite_drop_order stored_ages archive_columns mysql_application_table table_maker mysql_init_lease remote_rights)
@@ -141,9 +141,6 @@ waybill_feature_sources(waybill_backends check
   src/check/check_store.cpp src/check/checked_store.cpp src/check/random_history.cpp)
 if(WAYBILL_WITH_MYSQL)
   waybill_feature_sources(waybill_backends mysql_login src/mysql/mysql_certificate.cpp src/mysql/mysql_login.cpp)
-endif()
-if(WAYBILL_WITH_HANDLERS)
-  waybill_feature_sources(waybill_backends driver_zone src/survey/driver_zone.cpp)
 endif()
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_backends reconcile src/reconcile/event_walk.cpp src/reconcile/inbox_arrivals.cpp)

@@ -31,6 +31,13 @@ UNION ALL
 SELECT subscription, dead, CASE WHEN attempts > 0 THEN 1 ELSE 0 END, COUNT(*), MIN(queued)
 FROM waybill_subscription_held GROUP BY 1, 2, 3
 
+-- name: scheduled_delivery_counts
+-- ? ? now. By subscription.
+SELECT subscription, COUNT(*) FROM waybill_subscription_queue WHERE queued > ? GROUP BY 1
+UNION ALL
+SELECT subscription, COUNT(*) FROM waybill_subscription_held WHERE queued > ? AND due = queued AND attempts = 0
+GROUP BY 1
+
 -- name: held_restart
 -- ? ? now, ? subscription, ? never, ? ahead.
 UPDATE waybill_subscription_held SET due = due - changed + ?, changed = ?

@@ -139,7 +139,7 @@ class PostgresTables(unittest.TestCase):
     def test_times_are_read_and_written_in_their_zone_and_unit(self):
         noon = datetime(2024, 5, 1, 12, tzinfo=UTC)
         seconds, now = int(noon.timestamp()), "extract(epoch FROM now())"
-        cases = (("timestamp", "", "2024-05-01 21:00", "extract(epoch FROM sent::timestamptz)"),
+        cases = (("timestamp", "Asia/Tokyo", "2024-05-01 21:00", "extract(epoch FROM sent::timestamptz)"),
                  ("timestamp(0)", "+08:00", "2024-05-01 20:00", "extract(epoch FROM sent) - 8 * 3600"),
                  ("timestamp", "America/New_York", "2024-05-01 08:00",
                   "extract(epoch FROM sent AT TIME ZONE 'America/New_York')"),
@@ -158,7 +158,7 @@ class PostgresTables(unittest.TestCase):
         self.sql("""CREATE TABLE box (id serial PRIMARY KEY, body json, made timestamp, due timestamptz, sent bigint);
                     INSERT INTO box (made, due) VALUES ('-infinity', '-infinity'), ('294276-12-31', '4000-01-01 BC'),
                                                        ('infinity', 'infinity')""")
-        self.adopt(create_time="made", next_retry_time="due", published_time="sent")
+        self.adopt(table="time_zone = 'Asia/Tokyo'", create_time="made", next_retry_time="due", published_time="sent")
         self.assertEqual({number: event["time"][:10] for number, event in self.drain().items()},
                          {"box:1": "0001-01-01", "box:2": "9999-12-31"})
         self.assertEqual(self.show("box:3")["next_retry_time"][:10], "9999-12-31")

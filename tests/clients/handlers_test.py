@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 from service import VARIANTS, Service, event, put
 from stores import DIALECTS, PATIENCE, RULES, empty_database, eventually, make_older_store, run_sql, servers, waybill
+from testkit import Server
 
 QUICK = ["--retry", "50ms", "--lease", "3s", "--recovery", "200ms"]
 HOUR_MS = 3_600_000
@@ -258,20 +259,26 @@ def drain_fails_beside_a_relay_or_when_late(world):
 
 
 def created_tables_get_the_drivers_zone(world):
-    """The server is at +03:00."""
-    def zone_after(url, query):
-        assert (answer := world.drain(store=f"{url}?{query}", create_tables=True)) == [], answer
+    def start(url, query):
+        return world.drain(store=f"{url}?{query}", create_tables=True)
+
+    def zone_of(url):
         return run_sql(url, "SELECT value FROM waybill_note WHERE name = 'time zone'")
 
+    server = Server.of(world, "mariadb", "--default-time-zone=+03:00").start().url
     cases = {"java": {"serverTimezone=GMT%2B3": "+03:00"}, "node": {"timezone=%2B03:00": "+03:00"},
              "go": {"loc=Europe%2FIstanbul": "+03:00", "loc=Local": "+03:00", "connectionTimeZone=SERVER": "+03:00",
-                    "serverTimezone=UTC": "", "loc=Nowhere": "", "loc=Local&time_zone=Asia/Tokyo": "Asia/Tokyo"}}
+                    "loc=Local&time_zone=Asia/Tokyo": "Asia/Tokyo"}}
     world.enter_context(mock.patch.dict(os.environ, TZ="Europe/Istanbul"))
     for query, zone in cases[world.options.language].items():
-        with empty_database(world.url) as url:
-            assert zone_after(url, query) == zone, query
-    if world.options.language == "go":
-        assert zone_after(world.url, "parseTime=true") == zone_after(world.url, "loc=Local") == "", "it was in use"
+        with empty_database(server) as url:
+            assert (start(url, query), zone_of(url)) == ([], zone), query
+    if world.options.language != "go":
+        return
+    with empty_database(server) as url:
+        for query in "serverTimezone=UTC", "loc=Nowhere", "parseTime=true":
+            assert "time_zone=UTC" in start(url, query), query
+        assert start(url, "time_zone=UTC") == start(url, "loc=Local") == [] and zone_of(url) == "", "it was in use"
 
 
 def failed_starts(world):

@@ -13,7 +13,7 @@ from agent import LANGUAGES, Agent
 from stores import DIALECTS, drain, empty_database, run_sql, servers, waybill
 
 VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text(encoding="utf-8"))
-ZONES = ("Asia/Shanghai", "America/New_York")  # The servers' sessions are in +03:00 and +05:45.
+ZONES = ("Asia/Shanghai", "America/New_York")  # The servers' sessions are in UTC.
 STORE_ZONES = ("Europe/Berlin", "-03:30")
 FIRST_IDS = itertools.count(2**53, 10**6)  # Rising, because MySQL and SQLite go on from the largest id.
 UUID7 = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}")

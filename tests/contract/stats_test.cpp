@@ -121,7 +121,8 @@ TEST_CASE_METHOD(Counting, "the backlog is what can still be delivered", "[stats
   CHECK(backlog.pending == 3);
   CHECK(backlog.in_progress == 1);
   CHECK(backlog.retryable == 1);
-  CHECK(backlog.depth() == 5);
+  CHECK(backlog.scheduled == 1);
+  CHECK(backlog.depth() == 4);
   CHECK(backlog.oldest == start + 1h);  // the held one; the dead before it are no backlog
 }
 

@@ -249,7 +249,8 @@ class Rows(Case):
 
     @only_on("mariadb", "mysql9")
     def test_a_writer_that_uses_the_servers_time_zone_gets_a_warning(self):
-        self.waybill("init", "--store", self.url(table=None))
+        self.use(new_server(self.stack, "--default-time-zone=+03:00").start())
+        self.waybill("init", "--store", self.url(table=None, time_zone="UTC"))
         for number in "existing", "logged":
             self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
                      "publish_channel, event_payload, create_time) VALUES (%s, 'O', '7', 'P', 's', 'MQ', '1', NOW())",

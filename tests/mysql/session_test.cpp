@@ -8,7 +8,7 @@ namespace {
 
 TEST_CASE_METHOD(OnPrivateServers, "sessions are READ COMMITTED, in UTC and strict, against the server's defaults",
                  "[session]") {
-  REQUIRE(value("SELECT @@GLOBAL.time_zone") == "+03:00");
+  const GlobalSetting zone(server, "time_zone", "+03:00");
   const GlobalSetting mode(server, "sql_mode", "ANSI_QUOTES");
   const std::string isolation = server.is_mariadb() ? "tx_isolation" : "transaction_isolation";
   const GlobalSetting serializable(server, isolation, "SERIALIZABLE");

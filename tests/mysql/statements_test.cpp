@@ -183,8 +183,8 @@ class Tour : protected OnPrivateServers {
     (void)restore(server.new_database(false), file);
   }
 
-  /// A store with subscriptions moves to another zone, a table has a number for a time, and another takes the
-  /// server's zone.
+  /// A store with subscriptions moves to another zone, a table has a number for a time, and for another the zone
+  /// is asked.
   void use_other_times() {
     MysqlOptions zoned = server.new_database();
     REQUIRE(Subscriptions(*open_mysql(zoned)).add({.name = "first", .to = "test:"}));
@@ -199,6 +199,10 @@ class Tour : protected OnPrivateServers {
     (void)value_of(made_by_application, seed::text_for(server.is_mariadb(), seed::kOutboxTable));
     made_by_application.mode = OpenMode::create;
     (void)open_mysql(made_by_application);
+    const GlobalSetting zone(server, "time_zone", "+03:00");
+    CHECK_THROWS_AS(open_mysql(made_by_application), ConfigError);
+    made_by_application.mode = OpenMode::read_write;
+    CHECK_THROWS_AS(open_mysql(made_by_application)->claim({.owner = "tour"}), ConfigError);
   }
 
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();

@@ -66,6 +66,11 @@ def insert(table, number, aggregate="1", age=0, clock="NOW()", **more):
 
 
 class OnReference(InDatabase):
+    zone = "time_zone=%2B08:00"  # The application writes NOW(), in the server's zone.
+
+    def store(self, query):
+        return super().store("&".join(filter(None, [query, "" if "time_zone" in query else self.zone])))
+
     def make(self, table, parts=2):
         for name in DEFINITIONS[table][:parts]:
             text = STATEMENTS[name]
@@ -218,14 +223,10 @@ class AsTheyAre(OnReference):
         self.assert_recent(self.drain()[0]["create_time"])
         self.assertEqual(self.definition(self.table), before)
 
-    def test_an_unrelated_table_with_a_known_name_does_not_set_the_stores_time_zone(self):
-        self.sql("CREATE TABLE biz_message_event (id INT PRIMARY KEY)")
-        self.waybill("init")
-        self.sql(insert(self.table, 1, clock="UTC_TIMESTAMP()"))
-        self.assert_recent(self.drain()[0]["create_time"])
-
     def test_time_zone_utc_is_kept_for_an_applications_table(self):
         self.make(self.table)
+        self.zone = ""
+        self.waybill("init", status=2)
         self.waybill("init", query="time_zone=UTC")
         self.waybill("init")
         self.sql(insert(self.table, 1, clock="UTC_TIMESTAMP()"))
@@ -297,7 +298,7 @@ class TheirQueries(OnReference):
             self.waybill("retry", "E1", query=f"table={table}")
             self.assertEqual(len(self.drain(query=f"table={table}")), 1)
 
-    def test_leases_and_retries_use_the_servers_time_zone_and_are_never_too_short(self):
+    def test_leases_and_retries_use_the_tables_time_zone_and_are_never_too_short(self):
         table, seen = "biz_outbox_event", []
         self.make(table)
         self.sql(insert(table, 1))
@@ -331,7 +332,7 @@ class ByTheLog(OnReference):
     def follow(self, query, to, **how):
         return run(WAYBILL, "relay", "--store", "memory:", "--from", self.store(query), "--to", to, "--drain", **how)
 
-    def test_times_from_the_binlog_are_read_in_the_servers_time_zone(self):
+    def test_times_from_the_binlog_are_read_in_the_given_time_zone(self):
         for table in DEFINITIONS:
             self.make(table)
             self.sql(insert(table, 1))

@@ -18,7 +18,7 @@ UNION ALL SELECT 'has zone ' || setting FROM pg_settings WHERE name = 'TimeZone'
 
 class Pooler(Case):
     def start(self, size):
-        self.primary, self.size = self.server("primary").start(), size
+        self.primary, self.size = self.server("primary").start("--timezone=Asia/Kathmandu"), size
         self.pooler = self.server("pooler").pool(self.primary, f"default_pool_size={size}", "server_round_robin=1")
         return self.pooler.url
 

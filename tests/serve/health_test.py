@@ -32,7 +32,7 @@ class Health(unittest.TestCase):
         self.world.put([event(3)])
         self.assertEqual(self.world.stats()["routes"][0]["destination"], "up")
         for words, status in (["stats"], 0), (["check"], 1), (["doctor"], 0), (["doctor", "--strict"], 1):
-            self.assertIn("no relay is seen for the backlog of 2 events", self.say(*words, status=status))
+            self.assertIn("no relay is seen for the backlog of 1 event", self.say(*words, status=status))
 
     def relay_that_hangs(self, *words, store="sqlite:events.db"):
         self.say("rules", "write-once=no")

@@ -169,13 +169,12 @@ class Sqlite(AnyDatabase):
 
 class AnyServer(AnyDatabase):
     kind = None
-    options = ()
     new_user = None  # The statement makes the account {name} with the password {password}.
 
     @classmethod
     def setUpClass(cls):
         stack = cls.enterClassContext(contextlib.ExitStack())
-        cls.server = Server.of(stack, cls.kind, *LOG_OPTIONS[cls.kind], *cls.options)
+        cls.server = Server.of(stack, cls.kind, *LOG_OPTIONS[cls.kind])
         cls.server.launcher = ["env", "TZ=Europe/Berlin"]
         cls.server.start()
 
@@ -248,40 +247,43 @@ class AnyServer(AnyDatabase):
 
 class Mariadb(AnyServer):
     kind = "mariadb"
-    options = ("--default-time-zone=+08:00",)
     tables = "SHOW TABLES"
     new_user = "CREATE USER {name} IDENTIFIED BY '{password}'"
 
-    def test_a_new_store_gets_the_servers_time_zone_unless_the_url_sets_one(self):
-        self.set_up(self.url)
-        self.assertTrue(self.settings()["store"].endswith("?time_zone=+08:00"))
-        self.set_up(self.url + "?time_zone=UTC", "stdout:", "--force")
+    def put_server_in(self, zone):
+        self.server.sql(f"SET GLOBAL time_zone = '{zone}'")
+        self.addCleanup(self.server.sql, "SET GLOBAL time_zone = '+00:00'")
+
+    def test_a_new_store_on_a_server_that_is_not_in_utc_needs_a_time_zone_in_its_url(self):
+        self.put_server_in("+08:00")
+        refused = self.waybill("setup", "--store", self.url, "--to", "stdout:", status=1)
+        self.assertEqual(("time_zone=+08:00" in refused.stdout, self.files()), (True, []))
+        self.set_up(self.url + "?time_zone=UTC")
         self.assertTrue(self.settings()["store"].endswith("?time_zone=UTC"))
 
     def test_daylight_saving_time_on_the_server_is_refused_and_a_named_jdbc_time_zone_is_used(self):
-        self.server.sql("SET GLOBAL time_zone = 'SYSTEM'")
-        self.addCleanup(self.server.sql, "SET GLOBAL time_zone = '+08:00'")
+        self.put_server_in("SYSTEM")
         refused = self.waybill("setup", "--store", self.url, "--to", "stdout:", status=1)
         self.assertEqual(("has daylight saving time" in refused.stdout, self.files()), (True, []))
         self.set_up(f"jdbc:{self.url}?serverTimezone=Europe/Berlin", "stdout:", "--force")
         self.assertTrue(self.settings()["store"].endswith("?time_zone=Europe/Berlin"))
 
     def test_init_asks_for_the_name_of_a_zone_with_daylight_saving_time_for_an_applications_table(self):
-        self.server.sql("SET GLOBAL time_zone = 'SYSTEM'")
-        self.addCleanup(self.server.sql, "SET GLOBAL time_zone = '+08:00'")
+        self.put_server_in("SYSTEM")
         sql(self.url, APPLICATIONS_OUTBOX)
         self.assertIn("time_zone=UTC", self.waybill("init", "--store", self.url, status=2).stderr)
         self.waybill("init", "--store", self.url + "?time_zone=Europe/Berlin")
         self.waybill("init", "--store", self.url)
 
     def test_a_jdbc_time_zone_that_differs_from_the_servers_gets_advice(self):
-        findings = self.set_up(f"jdbc:{self.url}?serverTimezone=UTC")["findings"]
+        findings = self.set_up(f"jdbc:{self.url}?serverTimezone=GMT%2B8")["findings"]
         self.assertIn("time_zone=", findings["driver-zone"]["advice"])
-        findings = self.set_up(f"jdbc:{self.url}?serverTimezone=GMT%2B8", "stdout:", "--force")["findings"]
+        findings = self.set_up(f"jdbc:{self.url}?serverTimezone=UTC", "stdout:", "--force")["findings"]
         self.assertNotIn("driver-zone", findings)
 
     def test_a_store_that_already_exists_gets_no_time_zone_option_from_setup(self):
         self.waybill("init", "--store", self.url)
+        self.put_server_in("+08:00")
         self.set_up(self.url)
         self.assertNotIn("time_zone", self.settings()["store"])
 

@@ -48,7 +48,7 @@ class Journey(Newcomer):
 class MysqlToKafka(Journey):
     def test_setup_init_and_relay_deliver_from_mysql_to_kafka(self):
         server = Server.of(self.stack, "mysql9", "--default-time-zone=+08:00").start()
-        self.travel(server.url, *self.start_broker("kafka"))
+        self.travel(server.url + "?time_zone=%2B08:00", *self.start_broker("kafka"))
 
 
 class PostgresToWebhook(Journey):

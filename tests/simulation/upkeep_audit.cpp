@@ -162,7 +162,8 @@ void Auditor::compare_sums(IEventRepository& store) const {
   demand(stats.archived == archived, "sums", say("archived"));
   demand(stats.purged == purged_, "sums", say("purged"));
   demand(stats.dropped == dropped_, "sums", say("dropped"));
-  demand(backlog.depth() == by_status[0] + by_status[1] + by_status[3] - dead, "sums", say("in the backlog"));
+  demand(backlog.depth() + backlog.scheduled == by_status[0] + by_status[1] + by_status[3] - dead, "sums",
+         say("in the backlog"));
   std::uint64_t all = archived + purged_ + dropped_;
   for (const std::uint64_t count : by_status) all += count;
   demand(all == accounts_.opened(), "sums", say("accepted"));

@@ -193,7 +193,7 @@ class Store:
             text += 'columns.topic = "topic"\n'
         if self.has_media_type:
             text += 'columns.content_type = "media"\n'
-        if "utc" in self.case and not self.is_file:  # Or the server's zone would be taken.
+        if "utc" in self.case and not self.is_file:  # Or a server in another zone would ask.
             text += 'time_zone = "+00:00"\n'
         if "two-filters" in self.case:
             text += f"""filter = "t.tenant = '{self.name}'"\ndelivery_table = "delivery_{self.name}"\n"""

@@ -3,8 +3,8 @@
 from collections import Counter
 
 from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case, change,
-                   claimable, counts, dead, due, groups, is_in, least, new, ours, ran_out, recent, retryable, rows,
-                   scheduled, timed, unsettled)
+                   claimable, counts, dead, due, groups, holds, is_in, least, new, ours, ran_out, recent, retryable,
+                   rows, scheduled, timed, unsettled)
 from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
 
 FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
@@ -37,6 +37,7 @@ MAKES_NO_DIFFERENCE = {
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
     "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
     "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": "bound of",
+    "count_scheduled": "without publish_status",
     "has_deleted": "without deleted IS NULL",  # Only a table that a tool has altered can hold a NULL there.
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
     "held_run": "without publish_status <> 0",
@@ -350,6 +351,8 @@ case("count_of_type", counts(lambda e: recent(e) and e.event_type == "a"), sqlit
 case("first_pending", least(of_status(PENDING)), sqlite=[])
 case("backlog_by_channel", groups(lambda e: unsettled(e) and not dead(e), lambda e: (e.publish_channel, e.topic)), [],
      columns=3)
+case("count_scheduled", groups(lambda e: scheduled(e) and not due(e) and not holds(e),
+                               lambda e: (e.publish_channel, e.topic)), [NOW], columns=3, names={"conditions": ""})
 
 
 # --- daily counts

@@ -67,6 +67,12 @@ def next_times(w):
     return [(one.id, of(one.id)) for one in w.subscription]
 
 
+def scheduled_counts(w):
+    tables = [[row.subscription for row in w.queue if row.queued > 2],
+              [row.subscription for row in w.held if row.queued > 2 and row.due == row.queued and row.attempts == 0]]
+    return [(one, of_table.count(one)) for of_table in tables for one in set(of_table)]
+
+
 def delivery_counts(w):
     kinds = [[(row.subscription, 0, 0) for row in w.queue],
              [(row.subscription, row.dead, int(row.attempts > 0)) for row in w.held]]
@@ -117,6 +123,7 @@ for table in ("queue", "held"):
     listed(f"{table}_among", own(table, lambda row: row.event_id in SOME), [1])
     listed(f"{table}_erase", own(table, lambda row: row.event_id in SOME), [1], shows="event_id")
 case("delivery_counts", delivery_counts, [], columns=4)
+case("scheduled_delivery_counts", scheduled_counts, [2, 2], columns=2)
 case("queue_front", own("queue", limit=LIMIT), mysql=[1, LIMIT])
 case("queue_erase_pairs", rows(lambda row: (row.subscription, row.event_id) in {(1, 2), (2, 3)}, event_id, "queue"),
      mysql=[], shows="event_id", names={"rows": "(1, 2), (2, 3)"})

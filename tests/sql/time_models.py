@@ -12,3 +12,4 @@ case("set_times", rows(lambda e: e.id == ONE), sqlite=[ONE, 1, 2, 3])
 case("unsign_marks", rows(lambda mark: mark.event_table == "a", lambda mark: (mark.event_id, ""), "mark"), mysql=["a"],
      shows="event_id, takers", columns=2)
 TESTED_ELSEWHERE["own_times"] = "tests/times/mysql_times_test.py"
+TESTED_ELSEWHERE["has_claim_by_waybill"] = "tests/times/zone_question_test.py"

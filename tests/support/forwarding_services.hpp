@@ -18,6 +18,10 @@ class ForwardingServices : public ForwardingRepository, public detail::StoreServ
   }
   Stats stats(const StatsRequest& request) override { return inner_services_.stats(request); }
   Backlog backlog() override { return inner_services_.backlog(); }
+  detail::CountsByChannel count_scheduled(const StatsRequest& request) override {
+    return inner_services_.count_scheduled(request);
+  }
+  void require_time_zone() override { inner_services_.require_time_zone(); }
   std::vector<ChannelBacklog> backlog_by_channel() override { return inner_services_.backlog_by_channel(); }
   EventCounts count_all() override { return inner_services_.count_all(); }
   std::vector<Event> sample_backlog(std::size_t limit) override { return inner_services_.sample_backlog(limit); }

@@ -86,6 +86,7 @@ class ForwardingTables : public ISubscriptionTables {
   void enqueue_all(const BySubscription<Queued>& deliveries) override { inner_.enqueue_all(deliveries); }
   void dequeue_all(const BySubscription<Id>& deliveries) override { inner_.dequeue_all(deliveries); }
   BySubscription<Counts> counts() override { return inner_.counts(); }
+  BySubscription<std::uint64_t> count_scheduled(Timestamp now) override { return inner_.count_scheduled(now); }
   BySubscription<Timestamp> oldest_times() override { return inner_.oldest_times(); }
   BySubscription<HistoryPage> history_pages_between(IdList ids, Id first, Id last) override {
     return inner_.history_pages_between(ids, first, last);

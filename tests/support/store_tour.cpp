@@ -78,11 +78,13 @@ void subscribe_in_every_way(IEventRepository& store, ManualClock& clock) {
     subscribers.drain(*relay);
   }
   (void)subscriptions.stats();
+  (void)store.services().count_scheduled({});
   (void)subscriptions.replay("tour", {});
   REQUIRE(subscriptions.change("tour", [](Subscription& one) { one.rate = "1/s"; }));
   ISubscriptionTables& tables = *store.subscription_tables();
   tables.write([&] {
     (void)tables.unmarked(1, 2, 1);
+    (void)tables.count_scheduled(clock.now());
     (void)tables.queued_before(1, clock.now(), 1);
     (void)tables.held_before(1, clock.now(), 1);
     (void)tables.held_by_time(1, clock.now(), 1);

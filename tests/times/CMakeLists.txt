@@ -10,3 +10,11 @@ foreach(dialect IN ITEMS sqlite mysql)
       ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600 COST 30)
   endif()
 endforeach()
+if(WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES AND WAYBILL_WITH_LOG)
+  foreach(kind IN ITEMS mariadb postgres)
+    add_test(NAME times.question.${kind}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/zone_question_test.py ${kind})
+    set_tests_properties(times.question.${kind} PROPERTIES
+      ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>" TIMEOUT 600 COST 20)
+  endforeach()
+endif()

@@ -1,6 +1,7 @@
 """cost_test.py WAYBILL sqlite|mariadb|mysql9|postgres [SHAPE...]: what every view reads, at two sizes of the store.
 
-A view that repeats by itself reads no more at the larger size. A count reads each further row about once.
+A view that repeats by itself reads no more at the larger size. A count reads each further row about once, and that
+of a scheduled event twice.
 """
 
 import contextlib
@@ -180,6 +181,8 @@ def problems_of(command, kind, database, name):
         allowed = database.slack + (once if view in COUNTS else 0)
         if view in ("check", "the count of serve") and store.shape.due != "NULL":
             allowed += once * (WAITS_READ - SIZES[0]) / (SIZES[1] - SIZES[0])
+        if view in COUNTS and name == "scheduled":
+            allowed += once  # Only its row tells a scheduled event from a postponed one, so a second query reads it.
         if large - small > allowed + (once if view in exempt else 0):
             yield f"{name}: {view} reads {small} {database.unit} of {sizes[0]}, and {large} of {sizes[1]}"
         elif view in exempt and large - small <= allowed:

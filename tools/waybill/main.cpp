@@ -263,7 +263,7 @@ int run_verb(const Verb& verb, std::vector<std::string> arguments) {
   } catch (const detail::UnknownScheme& error) {
     return fail(verb, session, kUsage, error.what(), guess_for_scheme(error.scheme()));
   } catch (const ConfigError& error) {
-    return fail(verb, session, kUsage, error.what());
+    return fail(verb, session, kUsage, with_store_in_commands(error.what(), session));
   } catch (const StorageError& error) {
     return fail(verb, session, kFailed, error.what(), advice_for(error, session));
   } catch (const std::exception& error) {

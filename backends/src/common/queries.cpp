@@ -125,6 +125,25 @@ std::vector<ChannelBacklog> count_by_channel(Table& table) {
   });
 }
 
+detail::CountsByChannel count_scheduled_events(Table& table, const StatsRequest& request, Timestamp now) {
+  std::string conditions;
+  if (request.event_type) conditions += " AND event_type = ?";
+  if (request.topic) conditions += " AND topic = ?";
+  if (request.created_from) conditions += " AND create_time >= ?";
+  if (request.created_until) conditions += " AND create_time < ?";
+  Statements& view = table.view(View::unfinished);
+  const auto count = view.prepare(view.text("count_scheduled"), {{"conditions", conditions}});
+  count->add(now);
+  for (const auto* text : {&request.event_type, &request.topic})
+    if (*text) count->add(*text);
+  for (const auto* time : {&request.created_from, &request.created_until})
+    if (*time) count->add(*time);
+  detail::CountsByChannel counts;
+  for (const Query row(*count); row->next();)
+    counts[{std::string(row->text(0)), row->optional_text(1)}] += row->count(2);
+  return counts;
+}
+
 std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id) {
   if (!id) return std::nullopt;
   // Rows that no relay has seen yet all have the id 0, so the oldest is found by its time.
@@ -155,7 +174,7 @@ Stats stats_of(Table& table, Statement& counts) {
 EventCounts counts_of(Table& table, Statement& groups) {
   EventCounts counts;
   Stats& stats = counts.stats;
-  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> by_channel;
+  detail::CountsByChannel by_channel;
   std::optional<std::int64_t> first;
   std::optional<std::int64_t> first_pending;
   const auto keep_first = [&](std::optional<std::int64_t>& kept, std::int64_t id) {

@@ -3,6 +3,7 @@
 // them for statistics, and reading delivered events for a replay. Call them within OpenStore::read().
 
 #include "common/table.hpp"
+#include "waybill/detail/store_services.hpp"
 
 namespace waybill::backends {
 
@@ -17,6 +18,7 @@ namespace waybill::backends {
 [[nodiscard]] std::vector<Event> extend_backlog_sample(Table& table, std::vector<Event> front, std::size_t limit,
                                                        Timestamp now);
 [[nodiscard]] std::vector<ChannelBacklog> count_by_channel(Table& table);
+[[nodiscard]] detail::CountsByChannel count_scheduled_events(Table& table, const StatsRequest& request, Timestamp now);
 /// Returns the create_time of an unfinished event.
 [[nodiscard]] std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id);
 /// Each row of `counts` has a status, its number of events, its number of dead ones and the first pending id.

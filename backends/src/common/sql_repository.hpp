@@ -61,6 +61,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   }
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
+    require_time_zone();
     age_corrector_.before_claim("claim");
     saved_cursor_.before_claim(request);
     ClaimResult result = refused_rows_.claim(request);
@@ -75,6 +76,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
     require_sensible(settlements);
     require_sensible(request);
+    require_time_zone();
     age_corrector_.before_settling("exchange", settlements);
     saved_cursor_.before_claim(request);
     ExchangeResult result = refused_rows_.exchange(settlements, request);
@@ -137,6 +139,10 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     counts.backlog = with_true_oldest(counts.backlog, *this, create_time_corrector());
     return counts;
   }
+  detail::CountsByChannel count_scheduled(const StatsRequest& request) override {
+    const Timestamp time = now();
+    return store_.read("backlog", [&] { return count_scheduled_events(store_.table(), request, time); });
+  }
   std::vector<Event> sample_backlog(std::size_t limit) override {
     const auto sample = [&]() -> std::optional<std::vector<Event>> {
       Statements& view = store_.table().view(View::listed_unfinished);
@@ -168,6 +174,9 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return findings_of(store_); });
     try {
       for (Finding& finding : writer_findings()) findings.push_back(std::move(finding));
+      require_time_zone();
+    } catch (const ConfigError& question) {
+      findings.push_back({Finding::Level::error, "time-zone", "no relay starts without a time zone", question.what()});
     } catch (const StorageError& error) {
       // If the store can't even answer this, an error among the other findings explains more.
       if (!has_error(findings))
@@ -175,6 +184,12 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
             {Finding::Level::error, "writers", error.what(), "fix that, then run `waybill doctor` again"});
     }
     return findings;
+  }
+  void require_time_zone() override {
+    if constexpr (kIsOnServer) {
+      if (may_need_zone_) store_.guarded("time zone", [&] { times_->require_zone(); });
+      may_need_zone_ = false;
+    }
   }
   std::size_t waits_ahead() override {
     const auto reached = store_.read("read waits", [&] { return last_position_time(store_.rows()); });
@@ -423,6 +438,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   std::unique_ptr<StoreTimeFormat> times_;
   bool may_have_local_times_{!times_->has_only_epoch_times() &&
                              !store_.guarded("time zone", [this] { return times_->is_zone_configured(); })};
+  bool may_need_zone_{may_have_local_times_};
   FormerDefaultAttempts former_default_attempts_;
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   StoreSubscriptionTables subscription_tables_{store_, *times_, former_default_attempts_};

@@ -460,6 +460,11 @@ auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
   return {all.begin(), all.end()};
 }
 
+auto SqlSubscriptionTables::count_scheduled(Timestamp now) -> BySubscription<std::uint64_t> {
+  return rows_of(named_statement("scheduled_delivery_counts").add(micros(now), micros(now)),
+                 [](const Statement& row) { return std::pair(row.integer(0), row.count(1)); });
+}
+
 auto SqlSubscriptionTables::oldest_times() -> BySubscription<Timestamp> {
   return read_subscription_times(named_statement("subscription_oldest_times"));
 }

@@ -103,6 +103,7 @@ class SqlSubscriptionTables : public ISubscriptionTables {
   void enqueue_all(const BySubscription<Queued>& deliveries) final;
   void dequeue_all(const BySubscription<Id>& deliveries) final;
   BySubscription<Counts> counts() final;
+  BySubscription<std::uint64_t> count_scheduled(Timestamp now) final;
   BySubscription<Timestamp> oldest_times() final;
   BySubscription<HistoryPage> history_pages_between(IdList subscriptions, Id first, Id last) final;
 

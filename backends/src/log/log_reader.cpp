@@ -95,6 +95,7 @@ void LogReader::choose_position(const std::string& given) {
   recorded_position_ = position_record_.read();
   if (!recorded_position_) {
     if (!given.empty()) return;
+    tables_.any_table().require_zone();
     position_.reads_existing_rows = options_.reads_existing_rows;
     return require_no_earlier_slot();
   }

@@ -11,6 +11,7 @@
 #include "common/adopted/adopted_fields.hpp"
 #include "common/adopted/adopted_store.hpp"
 #include "common/raw_value.hpp"
+#include "common/times/zone_question.hpp"
 #include "log/log_times.hpp"
 
 namespace waybill::logs {
@@ -45,6 +46,7 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   assumes_zone_ = is_ours ? !driver.event_tables_zone : model.time_zone.empty() && !driver.writers_zone;
   std::shared_ptr<const backends::TimeColumnSql> times =
       driver.dialect->make_time_column_sql(statements_, model_, facts_);
+  has_zoneless_times_ = times->needs_zone();
   event_condition_ = model_.filter.empty() ? "" : driver.dialect->normalized_filter_sql(facts_, model_.filter);
   has_status_ = !backends::RowCopies::are_needed_for(model_);
   if (has_status_) {
@@ -290,6 +292,16 @@ std::string LogTable::time_zone_warning(Timestamp created, std::optional<Timesta
   return "the times of table " + facts_.name + " seem to be written in the zone " + backends::format_offset(other) +
          ", and are read in " + backends::format_offset(assumed) + ", so delayed events are sent at the wrong time; " +
          "add time_zone=" + backends::format_offset(other) + " to the source's URL, or the zone's name";
+}
+
+// Waybill's own table is read in UTC unless its store has another zone, but a script has made it without asking.
+void LogTable::require_zone() const {
+  if (!assumes_zone_ || !has_zoneless_times_) return;
+  const std::string& table = facts_.name;
+  if (zone_ && (!backends::is_set_up_without_init(statements_, table) || backends::is_zone_settled(statements_, table)))
+    return;
+  if (const backends::ServerZone server = backends::zone_of_server(statements_); !server.is_utc)
+    throw backends::ZoneNeeded(server, table, "waybill relay --from");
 }
 
 Duration LogTable::server_utc_offset() {

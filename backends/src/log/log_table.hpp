@@ -151,6 +151,8 @@ class LogTable {
                                   const std::string& generation);
   /// Returns encode_word() for each part of the key, with blanks between them.
   [[nodiscard]] std::string encoded_key(std::span<const Value> values) const;
+  /// Throws ConfigError if the zone of the table's times would be a guess. A source asks that at its first start.
+  void require_zone() const;
   /// Returns a warning if a row's time shows that its writer has another zone than the one assumed.
   [[nodiscard]] std::string time_zone_warning(Timestamp created, std::optional<Timestamp> committed);
 
@@ -193,6 +195,7 @@ class LogTable {
   std::string event_condition_;
   bool has_status_{false};
   bool assumes_zone_{false};
+  bool has_zoneless_times_{false};
   std::shared_ptr<const backends::TimeZone> zone_;
   std::pair<Duration, std::optional<Duration>> server_utc_offset_;  ///< The offset, and when it was read.
 

@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "memory_database.hpp"
+#include "waybill/detail/store_services.hpp"
+#include "waybill/store_logic.hpp"
 
 namespace waybill::in_memory {
 
@@ -17,6 +19,16 @@ namespace waybill::in_memory {
     break;
   }
   return backlog;
+}
+
+/// Implements StoreServices::count_scheduled().
+[[nodiscard]] inline detail::CountsByChannel scheduled_of(const MemoryTable& table, const EventFilter& filter,
+                                                          Timestamp now) {
+  detail::CountsByChannel counts;
+  for (const auto& [due, id] : table.scheduled())
+    if (const Event& event = table.at(id); !holds_aggregate(event, now) && matches(filter, event, now))
+      ++counts[{event.publish_channel, event.topic}];
+  return counts;
 }
 
 /// Implements IEventRepository::sample_backlog().

@@ -54,6 +54,7 @@ class MemoryRepository final : public IEventRepository, public detail::StoreServ
   Stats stats(const StatsRequest& request) override;
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override;
   Backlog backlog() override;
+  detail::CountsByChannel count_scheduled(const StatsRequest& request) override;
   std::vector<Event> sample_backlog(std::size_t limit) override;
   std::vector<Attempt> attempts(std::int64_t event_id) override;
   std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override;
@@ -271,6 +272,12 @@ Backlog MemoryRepository::backlog() {
   const Backlog backlog = in_memory::backlog_of(db_->table);
   lock.unlock();
   return with_true_oldest(backlog, *this);
+}
+
+detail::CountsByChannel MemoryRepository::count_scheduled(const StatsRequest& request) {
+  const Timestamp time = now();
+  const std::lock_guard lock(db_->mutex);
+  return in_memory::scheduled_of(db_->table, detail::filter_of(request), time);
 }
 
 std::vector<Event> MemoryRepository::sample_backlog(std::size_t limit) {

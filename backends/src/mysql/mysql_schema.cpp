@@ -120,12 +120,19 @@ bool has_applications_jobs(Statements& statements) {
   return jobs && jobs->column("event_status") != nullptr;
 }
 
-/// Returns the zone of the times in the application's tables, or nullptr if that is UTC without anybody saying so.
-Zone first_zone(Statements& statements, const MysqlOptions& options) {
+/// Returns the zone that the options give to the outbox and the job queue, or nullptr.
+Zone given_zone(Statements& statements, const MysqlOptions& options) {
   // The option is about another table if one is chosen.
-  if (!options.time_zone.empty() && is_on_own_layout(options)) return statements.driver().writers_zone;
-  const Zone zone = zone_of_server(statements);
-  return zone->is_utc() ? nullptr : zone;
+  return is_on_own_layout(options) ? statements.driver().writers_zone : nullptr;
+}
+
+/// An `init` for another table does not ask for the zone of Waybill's own tables. So their rules get no date, like
+/// those of a script, and is_set_up_without_init() leaves the question to their first use.
+backends::FirstRules first_rules_of(const MysqlOptions& options, Timestamp now) {
+  const backends::OptionRules asked = backends::server_option_rules(options);
+  backends::FirstRules rules = asked.first_rules({}, is_on_own_layout(options) ? now : Timestamp{});
+  rules.of_users_table = asked.first_rules({}, now).of_users_table;
+  return rules;
 }
 
 void create_note_table(Statements& statements, const MysqlOptions& options) {
@@ -158,14 +165,10 @@ bool note_applications_tables(backends::InitRun& run, Connection& connection, co
   create_note_table(statements, options);
   if (outbox && found != 0) note_replaced_outbox(run);
   note_makers(statements, shape_rules({}));
-  const Zone zone = noted_zone(statements) == "" ? first_zone(statements, options) : nullptr;
+  const Zone zone = noted_zone(statements) == "" ? given_zone(statements, options) : nullptr;
   if (!zone) return false;
   const std::string table = outbox ? backends::kOutboxName : backends::kJobsName;
-  run.change("store",
-             "the time zone " + zone->name() + " for " + table +
-                 (zone == statements.driver().writers_zone
-                      ? ""
-                      : "; it is the server's, and time_zone in the URL of `waybill init` names another"),
+  run.change("store", "the time zone " + zone->name() + " for " + table,
              [&] { (void)move_tables(connection, "", *zone); });
   return true;
 }
@@ -188,10 +191,11 @@ void run_migrations(Connection& connection, const MysqlOptions& options, std::si
 
 /// Returns whether the store has got its first time zone.
 bool run_init(Connection& connection, const MysqlOptions& options, std::vector<std::string>* plan) {
-  backends::InitRun run(connection.statements(), options.log,
-                        backends::server_option_rules(options).first_rules({}, connection.now()), plan);
+  backends::InitRun run(connection.statements(), options.log, first_rules_of(options, connection.now()), plan);
   Statements& statements = run.statements();
   const std::size_t found = known_version(statements, "the database");
+  if (is_on_own_layout(options) && options.time_zone.empty())
+    require_zone_of_event_tables(connection.statements(), found == 0);
   const bool has_new_zone = note_applications_tables(run, connection, options, found);
   const auto missing = [&](const std::string& script) { return missing_of(statements, render(script, options)); };
   const std::string whole = current_schema(options) + std::string(texts::create_subscription_tables) + "\n" +
@@ -273,7 +277,7 @@ std::string beside_applications_tables(std::string script, Connection& connectio
     }
     if (!table.ends_with("_archive")) note(notes::named(notes::kApplicationsTable, table), "yes");
   }
-  const Zone zone = needs_zone ? first_zone(statements, options) : nullptr;
+  const Zone zone = needs_zone ? given_zone(statements, options) : nullptr;
   if (!zone) return script;
   note(std::string(notes::kTimeZone), zone->name());
   for (const std::string table : {backends::kOutboxName, backends::kJobsName})

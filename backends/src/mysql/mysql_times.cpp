@@ -11,6 +11,7 @@
 #include <map>
 
 #include "common/times/column_times.hpp"
+#include "common/times/zone_question.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_store.hpp"
 #include "mysql/mysql_zone.hpp"
@@ -72,17 +73,20 @@ std::string time_conversion_assignment(const WaybillTimeColumn& time, const back
 
 }  // namespace
 
-Zone zone_of_server(Statements& statements) {
-  if (const Query row(statements.named("server_zone")); row->next()) {
-    if (Zone zone = row->text(0) == "SYSTEM" ? nullptr : backends::TimeZone::find(std::string{row->text(0)}))
-      return zone;
-    if (row->integer(1) != 0)
-      throw ConfigError(
-          "the server's time zone has daylight saving time, and the server does not tell its name. If your programs "
-          "write local times, run `waybill init --store 'URL?time_zone=Europe/Berlin'` with that zone's name; if they "
-          "write UTC, run `waybill init --store 'URL?time_zone=UTC'`");
-  }
-  return backends::TimeZone::find_or_throw(format_offset(server_offset(statements).value_or(Duration{0})));
+void require_zone_of_event_tables(Statements& statements, bool is_new) {
+  const backends::ServerZone server = backends::zone_of_server(statements);
+  if (server.is_utc || noted_zone(statements) != "") return;
+  const auto is_open = [&] {
+    using backends::kOutboxName;
+    if (!backends::is_set_up_without_init(statements, kOutboxName) && !applications_table(statements, kOutboxName))
+      return false;
+    // A relay that a program runs without a RelayService leaves no note, so the rows have to tell of it.
+    return !backends::is_zone_settled(statements, kOutboxName) &&
+           !backends::is_zone_settled(statements, backends::kJobsName) &&
+           !first_integer(statements.named("has_claim_by_waybill"));
+  };
+  if (is_new || backends::tolerating({ErrorCode::denied, ErrorCode::schema}, is_open))
+    throw backends::ZoneNeeded(server, backends::kOutboxName);
 }
 
 // Converts the rows and updates the note in one transaction, so that the note always matches the rows. Returns false,
@@ -175,6 +179,13 @@ class MysqlStoreTimeFormat final : public backends::StoreTimeFormat {
     const Zone& zone = driver().event_tables_zone;
     return {zone ? zone->offset_at(store_.now_in_transaction()) : Duration{0}, server_offset(connection_statements()),
             zone != nullptr};
+  }
+
+  void require_zone() override {
+    if (is_waybill_table_) return require_zone_of_event_tables(connection_statements(), false);
+    const std::string& scope = store_.table().traits().name;
+    if (backends::is_set_up_without_init(connection_statements(), scope))
+      backends::require_zone_of_table(connection_statements(), *store_.options().table, scope);
   }
 
   std::vector<Finding> findings() override {

@@ -7,9 +7,9 @@
 
 namespace waybill::mysql {
 
-/// Returns the zone of NOW() in a default session: by name if the server has one, or else as its offset.
-/// Throws ConfigError if that offset does not hold all year.
-[[nodiscard]] Zone zone_of_server(Statements& statements);
+/// Throws backends::ZoneNeeded if the server is not in UTC, and nothing says in which zone the times of the outbox and
+/// the job queue are. Tables that are in use without a zone stay in UTC. `is_new` is set for the first `init`.
+void require_zone_of_event_tables(Statements& statements, bool is_new);
 /// Converts the times in waybill's tables from the `noted` zone, and records the new one. Returns false if another
 /// program was first.
 bool move_tables(Connection& connection, const std::string& noted, const backends::TimeZone& to);

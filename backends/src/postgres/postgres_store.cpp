@@ -10,6 +10,7 @@
 #include "common/rules/option_rules.hpp"
 #include "common/sql_repository.hpp"
 #include "common/times/column_times.hpp"
+#include "common/times/zone_question.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "remote/remote_list.hpp"
@@ -102,6 +103,11 @@ class PostgresStoreTimeFormat final : public backends::StoreTimeFormat {
   UtcOffsets offsets() override {
     if (has_only_epoch_times()) return {Duration{0}, std::nullopt, true};
     return offsets_on_server(store_.connection().statements(), *store_.options().table, store_.now_in_transaction());
+  }
+  void require_zone() override {
+    Statements& statements = store_.connection().statements();
+    if (const std::string& scope = store_.table().traits().name; backends::is_set_up_without_init(statements, scope))
+      backends::require_zone_of_table(statements, *store_.options().table, scope);
   }
 
  private:

@@ -60,6 +60,13 @@ bool was_store_used(backends::Statements& statements) try {
   return true;  // Such an account could not give the store a zone either.
 }
 
+/// Today's offset is not enough: a fixed one must not stand in for a zone with daylight saving time, nor the reverse.
+bool agrees_with_server(const backends::TimeZone& driver, const ServerZone& server) {
+  const Timestamp now = SystemClock{}.now();
+  const bool has_seasons = !driver.changes().empty() && driver.changes().back().at > now;
+  return driver.offset_at(now) == server.offset && has_seasons == server.has_seasons;
+}
+
 }  // namespace
 
 // Returns the value for the store's option `time_zone`, or an empty text to leave it unset. A driver may say `local` or
@@ -75,7 +82,7 @@ std::string zone_for_new_store(std::string_view driver_url, const Url& store, co
   if (!detail::find_choice(name, "local|auto").empty()) name = zone_of_process();
   if (!detail::find_choice(name, "server").empty()) name = server->name;
   const auto driver = backends::TimeZone::find(name);
-  if (driver && driver->offset_at(SystemClock{}.now()) == server->offset) {
+  if (driver && agrees_with_server(*driver, *server)) {
     if (server->is_utc) return {};
     return server->is_seasonal_offset ? driver->name() : server->name;
   }

@@ -1,5 +1,5 @@
 // Implements survey_database(). A survey inspects an application's database without changing it, and decides how to
-// deliver from it: which table is the outbox, whether to poll it or to follow the log, and in which zone its times are.
+// deliver from it: which table is the outbox, whether to poll it or to follow the log, and whether its zone is known.
 // The result is a URL for the store or the log, and findings that explain the decision.
 //
 // A "connector" is another program, such as Debezium, that sends the table's rows today, and whose replication slot the
@@ -11,10 +11,12 @@
 
 #include "common/schema/first_notes.hpp"
 #include "common/schema/schema.hpp"
+#include "common/sql_template.hpp"
 #include "common/times/time_zone.hpp"
 #include "survey/connector_slot.hpp"
 #include "survey/outbox_table.hpp"
 #include "waybill/backends/builtin.hpp"
+#include "waybill/backends/detail/driver_zone.hpp"
 #include "waybill/backends/log.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
@@ -80,7 +82,7 @@ std::shared_ptr<const backends::TimeZone> zone_of_driver(std::string_view url) {
 class Survey {
  public:
   Survey(std::string_view url, const std::optional<TableModel>& described)
-      : url_(Url::parse(url)), driver_zone_(zone_of_driver(url)) {
+      : given_url_(url), url_(Url::parse(url)), driver_zone_(zone_of_driver(url)) {
     register_builtin_backends(stores_);
     const auto is_of_log = [](const auto& option) { return option.first == "slot" || option.first == "publication"; };
     std::ranges::copy_if(url_.query, std::back_inserter(log_options_.query), is_of_log);
@@ -115,9 +117,11 @@ class Survey {
       for (const Finding& finding : log.findings) add(finding);
     } else {
       if (outbox_.model_with_own_delivery_table) result_.table = context_.table = outbox_.model_with_own_delivery_table;
+      adopt_zone_of_driver();
       add_privilege_findings();
     }
-    choose_zone();
+    if (!outbox_.has_delivery_table) noting_zone_question([&] { require_zone_of_existing_table(); });
+    add_zone_findings();
     add_delivery_method_finding(log.obstacle);
     result_.url = url_.to_string();
     return std::move(result_);
@@ -229,8 +233,10 @@ class Survey {
 
   void add_privilege_findings() {
     // An account that may not see Waybill's tables can't tell, and learns below what it lacks.
-    const bool is_ready =
-        backends::tolerating({ErrorCode::denied}, [&] { return !database_->needs_init(url_, context_); });
+    bool is_ready = false;
+    noting_zone_question([&] {
+      is_ready = backends::tolerating({ErrorCode::denied}, [&] { return !database_->needs_init(url_, context_); });
+    });
     const auto open = [&] { return stores_.open(url_.to_string(), context_); };
     const auto store = is_ready ? open() : backends::tolerating({ErrorCode::denied, ErrorCode::schema}, open);
     // A store of an earlier format can't be opened before `init`, and has a history all the same.
@@ -245,34 +251,38 @@ class Survey {
       add(std::move(finding));
   }
 
-  /// Adds the server's zone to the URL if it is not UTC, and the store is a new one on Waybill's own table. An
-  /// application's table is read in the server's zone anyway. A store that exists keeps its zone, since `init` would
-  /// rewrite all its times for another.
-  void choose_zone() {
-    std::optional<ServerZone> zone = database_->zone();
+  /// Adds the zone of the URL's driver to the URL, where the server agrees with it and the store is new.
+  void adopt_zone_of_driver() {
+    if (outbox_.is_existing_table) return;
+    if (std::string zone = zone_for_new_store(given_url_, url_, context_); !zone.empty())
+      url_.query.emplace_back("time_zone", std::move(zone));
+  }
+
+  /// Runs a step that may find that `init` or the first relay would ask for the time zone.
+  void noting_zone_question(const std::function<void()>& step) try {
+    step();
+  } catch (const backends::ZoneNeeded& question) {
+    zone_question_ = backends::replaced_everywhere(question.what(), "waybill init", "waybill setup");
+  }
+
+  void require_zone_of_existing_table() {
+    const auto option = [&](const char* name) { return url_.option(name) != nullptr ? *url_.option(name) : ""; };
+    if (const auto model = chosen_table(option("table"), outbox_.explicit_mapping, option("layout")))
+      backends::require_zone_of_table(database_->statements(), *model, outbox_.name);
+  }
+
+  void add_zone_findings() {
     if (const std::string* given = url_.option("time_zone"))
       return add({Level::ok, "time-zone", "times are read in " + *given + ", as the URL says", {}});
-    if (!zone) return;
-    if (driver_zone_ && driver_zone_->offset_at(SystemClock{}.now()) != zone->offset)
+    const std::optional<ServerZone> zone = database_->zone();
+    if (zone && driver_zone_ && driver_zone_->offset_at(SystemClock{}.now()) != zone->offset)
       add({Level::warning, "driver-zone",
            "the URL's driver writes times in " + driver_zone_->name() + ", and NOW() in " + zone->name,
            "if your rows get their times from the application, add time_zone=" + driver_zone_->name()});
-    else if (driver_zone_ && zone->is_seasonal_offset)
-      zone = ServerZone{driver_zone_->name(), zone->offset};
-    const std::string seen = "the server's is " + (zone->is_utc ? "UTC" : zone->name);
-    const auto is_store = [&] { return backends::schema_version(database_->statements()) != 0; };
-    if (zone->is_utc || outbox_.is_existing_table) return add({Level::ok, "time-zone", seen, {}});
-    if (backends::tolerating({ErrorCode::denied}, is_store))
-      return add({Level::ok, "time-zone", seen + "; the store keeps the zone that it has", {}});
-    if (zone->is_seasonal_offset)
-      return add({Level::error, "time-zone", seen + " today, and has daylight saving time",
-                  "add the zone's name to the store's URL, as in time_zone=Europe/Berlin, or time_zone=UTC if your "
-                  "programs write UTC"});
-    url_.query.emplace_back("time_zone", zone->name);
-    add({Level::ok,
-         "time-zone",
-         seen + ", so times are read as NOW() writes them; if yours are UTC, say time_zone=UTC",
-         {}});
+    if (!zone_question_.empty())
+      add({Level::error, "time-zone", "the server is not in UTC, so the zone has to be named", zone_question_});
+    else if (zone)
+      add({Level::ok, "time-zone", "the server's is " + (zone->is_utc ? "UTC" : zone->name), {}});
   }
 
   void add_delivery_method_finding(const Finding& obstacle) {
@@ -304,6 +314,7 @@ class Survey {
     add(std::move(finding));
   }
 
+  std::string given_url_;
   Url url_;
   Url log_options_;  ///< Its query has the options that only a log takes.
   std::shared_ptr<const backends::TimeZone> driver_zone_;
@@ -312,6 +323,7 @@ class Survey {
   std::unique_ptr<ISurveyedDatabase> database_;
   FoundOutbox outbox_;
   DatabaseSurvey result_;
+  std::string zone_question_;
 };
 
 }  // namespace

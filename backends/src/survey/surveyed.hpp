@@ -5,19 +5,13 @@
 #include <string>
 #include <vector>
 
-#include "common/statements.hpp"
+#include "common/times/zone_question.hpp"
 #include "waybill/finding.hpp"
 #include "waybill/registry.hpp"
 
 namespace waybill::survey {
 
-/// The zone in which the server's NOW() is.
-struct ServerZone {
-  std::string name;  ///< The store's option `time_zone` takes it.
-  Duration offset{};
-  bool is_utc{false};
-  bool is_seasonal_offset{false};  ///< The name is today's offset of a zone with daylight saving time.
-};
+using backends::ServerZone;
 
 /// A logical replication slot that Waybill has not made.
 struct ForeignSlot {

@@ -30,7 +30,7 @@ struct EventFilter {
   std::optional<std::vector<std::int64_t>> ids{};  ///< List a few hundred at most.
 };
 
-/// Returns the filter for the backlog: the events that are neither finished nor dead.
+/// Returns the filter for the events that are neither finished nor dead: the backlog, and those scheduled for later.
 [[nodiscard]] inline EventFilter unfinished_events() {
   EventFilter filter;
   filter.statuses = {Status::pending, Status::in_progress, Status::failed};

@@ -32,7 +32,7 @@ struct StoreCounts {
 /// Counts a store. `request` narrows StoreCounts::stats only. Throws StorageError.
 [[nodiscard]] StoreCounts count_store(IEventRepository& store, const StatsRequest& request = {});
 /// Counts only what is unfinished or dead, which on a large backlog is several times as quick. Finished events count as
-/// 0, and `by_channel` may be sampled. Throws StorageError.
+/// 0, and `by_channel` may be sampled and has no scheduled events. Throws StorageError.
 [[nodiscard]] StoreCounts count_unfinished(IEventRepository& store);
 /// Renews `backlog`, `by_channel` and `unwritten`, which are the quick part of count_store(). Throws StorageError.
 void count_backlog(IEventRepository& store, StoreCounts& counts);
@@ -62,7 +62,7 @@ struct DestinationHealth {
   std::string name{};  ///< The subscription's name, or the route's pattern and redacted URL.
   std::string key{};  ///< The key is the subscription's name or the route's pattern, by which it is paused and resumed.
   Status status{Status::up};
-  std::uint64_t backlog{0};  ///< The backlog counts the unfinished events or deliveries, without the dead ones.
+  std::uint64_t backlog{0};  ///< The unfinished events or deliveries, without the dead and the scheduled ones.
   DestinationState state{};
   std::optional<Pause> paused{};
   std::string label{};                ///< The label is that of a route which has one.
@@ -70,6 +70,7 @@ struct DestinationHealth {
   std::optional<Timestamp> oldest{};  ///< Its backlog has waited since then. read_health() sets it.
   std::string oldest_event{};         ///< The number of the event that has waited so long, if it is a route's.
   std::uint64_t expired{0};           ///< The number of events or deliveries that have expired by its max_age.
+  std::uint64_t scheduled{0};         ///< The number of events or deliveries that are scheduled for later.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
@@ -173,6 +174,7 @@ struct StoreTotals {
   std::uint64_t dead{0};
   std::optional<Timestamp> oldest{};  ///< The oldest of the backlog has waited since then.
   std::string oldest_of{};            ///< The subscription that the oldest waits for, if the oldest is a delivery.
+  std::uint64_t scheduled{0};         ///< These are scheduled for later, and no part of `backlog`.
 };
 [[nodiscard]] StoreTotals totals_of(const StoreCounts& counts);
 

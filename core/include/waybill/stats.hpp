@@ -37,6 +37,7 @@ struct Stats {
   std::array<std::uint64_t, 5> by_status{};  ///< The index is the number of the Status.
   std::uint64_t dead{0};                     ///< Dead events are also counted under the status `failed`.
   std::optional<Timestamp> oldest_pending;   ///< As Backlog::oldest, but only among the pending events.
+  std::uint64_t scheduled{0};                ///< As Backlog::scheduled. They are also counted under `pending`.
   // The remaining members describe the whole store, whatever the request selects.
   std::uint64_t archived{0};             ///< The rows in the archive table.
   std::uint64_t purged{0};               ///< The events that a purge has deleted.
@@ -49,8 +50,8 @@ struct Stats {
   [[nodiscard]] std::uint64_t of(Status status) const { return by_status[static_cast<std::size_t>(status)]; }
 };
 
-/// Counts the events that still have to be delivered: those that are pending, in progress, or failed with attempts
-/// left.
+/// Counts the events that are owed: those that are pending and not scheduled for later, in progress, or failed with
+/// attempts left.
 struct Backlog {
   std::uint64_t pending{0};
   std::uint64_t in_progress{0};
@@ -58,14 +59,17 @@ struct Backlog {
   /// The create_time of the event with the smallest id. A time in the future counts only if there is no other.
   std::optional<Timestamp> oldest;
   std::optional<std::uint64_t> dead{};  ///< Dead events are no part of the backlog. A store need not count them here.
-  [[nodiscard]] std::uint64_t depth() const { return pending + in_progress + retryable; }
+  /// So many of `pending` are scheduled for later: nobody has tried them, and their time has not come.
+  std::uint64_t scheduled{0};
+  [[nodiscard]] std::uint64_t depth() const { return pending - scheduled + in_progress + retryable; }
 };
 
 /// The backlog of one combination of channel and topic, which are the fields that choose an event's route.
 struct ChannelBacklog {
   std::string publish_channel;
   std::optional<std::string> topic;
-  std::uint64_t depth{0};  ///< The events are counted as in Backlog::depth().
+  std::uint64_t depth{0};      ///< The events are counted as in Backlog::depth().
+  std::uint64_t scheduled{0};  ///< These are no part of `depth`.
 };
 
 /// Holds the answers of IEventRepository::stats() for all events, of backlog() and of backlog_by_channel().

@@ -140,10 +140,11 @@ struct SubscriptionStats {
   Subscription subscription{};
   Timestamp created{};
   // These describe the present backlog.
-  std::uint64_t waiting{0};  ///< The number counts the states `waiting` and `behind`.
+  std::uint64_t waiting{0};  ///< The number counts the states `waiting` and `behind`, without `scheduled`.
   std::uint64_t retrying{0};
   std::uint64_t dead{0};
   std::optional<Timestamp> oldest{};  ///< The oldest delivery that waits or is retried was queued then.
+  std::uint64_t scheduled{0};         ///< These wait for their events' due times, and are no part of the backlog.
   // These are totals since the subscription was created.
   std::uint64_t delivered{0};
   std::uint64_t cancelled{0};

@@ -229,9 +229,12 @@ class ISubscriptionTables {
   virtual void enqueue_all(const BySubscription<Queued>& deliveries);
   /// The values are the ids of events.
   virtual void dequeue_all(const BySubscription<Id>& deliveries);
-  // In the results of the next two, a subscription without deliveries may be left out, and those of another table may
+  // In the results of the next three, a subscription without deliveries may be left out, and those of another table may
   // be included.
   [[nodiscard]] virtual BySubscription<Counts> counts();
+  /// Counts those of Counts::waiting that are scheduled for after `now`. Such a delivery is queued as of its event's
+  /// due time, and if it is held, it is due at that very time. An id may come twice, and the numbers then add up.
+  [[nodiscard]] virtual BySubscription<std::uint64_t> count_scheduled(Timestamp now);
   /// Returns for each subscription a time before which none of its deliveries was queued, not even a dead one. An id
   /// may come twice, and the earlier time then counts. The default knows nothing, and says Timestamp::min().
   [[nodiscard]] virtual BySubscription<Timestamp> oldest_times();

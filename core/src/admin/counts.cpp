@@ -1,6 +1,6 @@
 // Counts a store's events for statistics and health, and finds how long its backlog has waited. The store's own figures
-// need two corrections: an event that is scheduled for later has not been waiting yet, and an event that a write-once
-// relay has delivered may still have a pending row.
+// need two corrections: a scheduled event waits only from its due time, and an event that a write-once relay has
+// delivered may still have a pending row.
 //
 // A write-once relay lists such "unwritten" events in delivery records, and updates their rows later. The "sample" is
 // the front of the backlog, as IEventRepository::sample_backlog() returns it, in the order of the ids.
@@ -76,11 +76,11 @@ void subtract_recorded_deliveries(IEventRepository& store, const std::vector<wri
   Backlog& backlog = counts.backlog;
   counts.unwritten = 0;
   for (const write_once::DeliveryRecordName& record : records) counts.unwritten += record.event_count;
-  counts.unwritten = std::min(counts.unwritten, backlog.pending);
+  counts.unwritten = std::min(counts.unwritten, backlog.pending - backlog.scheduled);
   if (counts.unwritten == 0) return;
   backlog.pending -= counts.unwritten;
   std::optional<Timestamp>& oldest_pending = counts.stats.oldest_pending;
-  if (backlog.pending == 0) oldest_pending.reset();
+  if (backlog.pending == backlog.scheduled) oldest_pending.reset();
   if (backlog.depth() == 0) return backlog.oldest.reset();
   const std::optional<Timestamp> next = oldest_wait_after_delivery_records(store, records);
   backlog.oldest = std::max(backlog.oldest, next);
@@ -165,12 +165,18 @@ StoreCounts count_unfinished(IEventRepository& store) {
     else
       stats = store.stats({});
     stats.dead = backlog.dead.value_or(stats.dead);
+    stats.scheduled = backlog.scheduled;
     stats.by_status = {backlog.pending, backlog.in_progress, 0, backlog.retryable + stats.dead, 0};
   });
-  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> by_channel;
-  for (const Event& event : sample) ++by_channel[{event.publish_channel, event.topic}];
+  detail::CountsByChannel by_channel;
+  std::uint64_t sampled = 0;
+  for (const Event& event : sample) {
+    if (!holds_aggregate(event, counts.time)) continue;
+    ++by_channel[{event.publish_channel, event.topic}];
+    ++sampled;
+  }
   for (const auto& [place, depth] : by_channel) counts.by_channel.push_back({place.first, place.second, depth});
-  counts.is_sampled = sample.size() < counts.backlog.depth() + counts.unwritten;
+  counts.is_sampled = sampled < counts.backlog.depth() + counts.unwritten;
   count_subscriptions(store, counts);
   return counts;
 }
@@ -188,8 +194,8 @@ void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
       if (const auto old = by_name.find(one.subscription.name); old != by_name.end()) {
         const SubscriptionStats& counted = *old->second;
         if (counted.created == one.created)
-          std::tie(one.waiting, one.retrying, one.dead, one.oldest) =
-              std::tie(counted.waiting, counted.retrying, counted.dead, counted.oldest);
+          std::tie(one.waiting, one.retrying, one.dead, one.oldest, one.scheduled) =
+              std::tie(counted.waiting, counted.retrying, counted.dead, counted.oldest, counted.scheduled);
       }
       // As in Subscriptions::stats(), a destination for which nothing waits is not down. But a failure since the count
       // shows that something does.
@@ -213,10 +219,11 @@ std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const Rou
 }
 
 StoreTotals totals_of(const StoreCounts& counts) {
-  StoreTotals totals{counts.backlog.depth(), counts.stats.dead, counts.backlog.oldest};
+  StoreTotals totals{counts.backlog.depth(), counts.stats.dead, counts.backlog.oldest, {}, counts.backlog.scheduled};
   for (const SubscriptionStats& one : counts.subscriptions) {
     totals.backlog += one.waiting + one.retrying;
     totals.dead += one.dead;
+    totals.scheduled += one.scheduled;
     if (!one.oldest || (totals.oldest && *totals.oldest <= *one.oldest)) continue;
     totals.oldest = one.oldest;
     totals.oldest_of = one.subscription.name;

@@ -85,7 +85,7 @@ void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health)
   for (std::size_t at = 0; at < first_due.size(); ++at) {
     if (first_due[at] <= inspector.now() || first_due[at] == Timestamp::max()) continue;
     const DestinationHealth& route = health.routes[at];
-    health.waits.push_back({Problem::Kind::not_due, route.name, route, {}, route.backlog});
+    health.waits.push_back({Problem::Kind::not_due, route.name, route, {}, route.backlog + route.scheduled});
     health.waits.back().until = first_due[at];
     health.waits.back().detail = "no event for " + route.name + " is due before " + format_time(first_due[at]);
   }
@@ -224,6 +224,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   destination.rate = subscription.rate;
   destination.oldest = one.oldest;
   destination.expired = one.expired;
+  destination.scheduled = one.scheduled;
   return admin::with_derived_status(std::move(destination));
 }
 
@@ -286,6 +287,10 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   if (!inspector.routes().empty()) health.unroutable = backlog.back();
   for (const RouteState& route : inspector.routes())
     health.routes.push_back(admin::destination_health_of(route, backlog[health.routes.size()]));
+  for (const ChannelBacklog& one : counts.by_channel)
+    if (const std::size_t at = first_match(inspector.routes(), one.publish_channel, one.topic);
+        at < health.routes.size())
+      health.routes[at].scheduled += one.scheduled;
   for (const SubscriptionStats& one : counts.subscriptions) health.subscriptions.push_back(destination_of(one));
 
   mark_destinations_without_relay(inspector, counts, health);

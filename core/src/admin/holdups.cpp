@@ -120,15 +120,17 @@ bool StoreInspector::delivery_implies_unlisted_relay(std::optional<Timestamp> de
 
 bool StoreInspector::do_unlisted_relays_deliver() {
   const std::vector<Event>& waiting = backlog_sample();
-  if (waiting.empty()) return false;
+  const auto first =
+      std::find_if(waiting.begin(), waiting.end(), [&](const Event& one) { return holds_aggregate(one, now_); });
+  if (first == waiting.end()) return false;
   for (const Event& event : waiting)
     if (event.publish_status == Status::in_progress && event.lock_until > now_ &&
         relay_of_lease_owner(event.locked_by.value_or("")) == nullptr)
       return true;
   // A relay that works through the backlog has just delivered an event before the first one that waits.
-  for (const Event& event : store_.query({}, {kRowsCheckedBeforeBacklog, true, waiting.front().id, false}))
+  for (const Event& event : store_.query({}, {kRowsCheckedBeforeBacklog, true, first->id, false}))
     if (event.publish_status == Status::succeeded)
-      return delivery_implies_unlisted_relay(event.published_time, waiting.front().create_time);
+      return delivery_implies_unlisted_relay(event.published_time, first->create_time);
   return false;
 }
 

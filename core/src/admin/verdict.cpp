@@ -88,7 +88,9 @@ class VerdictBuilder {
     const auto most = std::max_element(facts_.subscriptions.begin(), facts_.subscriptions.end(),
                                        [](const auto& a, const auto& b) { return a.dead < b.dead; });
     if (totals.dead > facts_.stats.dead) dead += " with " + std::to_string(most->dead) + of + most->subscription.name;
-    add_count_measure("backlog", "backlog " + std::to_string(totals.backlog), totals.backlog, options_.backlog);
+    std::string backlog = "backlog " + std::to_string(totals.backlog);
+    if (totals.scheduled > 0) backlog += " (and " + std::to_string(totals.scheduled) + " scheduled)";
+    add_count_measure("backlog", backlog, totals.backlog, options_.backlog);
     add_duration_measure("oldest",
                          "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), age,
                          options_.age);

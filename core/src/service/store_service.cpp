@@ -72,6 +72,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       status_writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   require_url_fields_present(plan_, traits_.fixed_fields);
+  store_->services().require_time_zone();
   subscriptions_ = make_subscription_service(plan_, sampler_, status_thread_, sources_);
   warn_of_clock_skew();
   // A preset can't know that a store of the user's lacks write-once, and that is nothing to warn of.

@@ -58,10 +58,52 @@ void IEventRepository::scan(const EventFilter& filter, Page page, const SummaryV
   services().scan(filter, page, visit);
 }
 
-Stats IEventRepository::stats(const StatsRequest& request) { return services().stats(request); }
-Backlog IEventRepository::backlog() { return services().backlog(); }
-std::vector<ChannelBacklog> IEventRepository::backlog_by_channel() { return services().backlog_by_channel(); }
-EventCounts IEventRepository::count_all() { return services().count_all(); }
+namespace {
+
+/// Completes a store's own counts, in which scheduled events are pending like any other. Those are counted last, so
+/// that a flood of new ones does not show as a backlog for a moment. So there may be more of them than were pending.
+void set_scheduled_apart(EventCounts& counts, detail::StoreServices& services, const StatsRequest& request = {}) {
+  Stats& stats = counts.stats;
+  Backlog& backlog = counts.backlog;
+  if (stats.of(Status::pending) + backlog.pending + counts.by_channel.size() == 0) return;
+  detail::CountsByChannel found = services.count_scheduled(request);
+  std::uint64_t scheduled = 0;
+  for (const auto& [place, events] : found) scheduled += events;
+  for (ChannelBacklog& line : counts.by_channel) {
+    line.scheduled = std::min(found[{line.publish_channel, line.topic}], line.depth);
+    line.depth -= line.scheduled;
+  }
+  stats.scheduled = std::min(scheduled, stats.of(Status::pending));
+  backlog.scheduled = std::min(scheduled, backlog.pending);
+  if (stats.scheduled == stats.of(Status::pending)) stats.oldest_pending.reset();
+  if (backlog.depth() == 0) backlog.oldest.reset();
+}
+
+}  // namespace
+
+Stats IEventRepository::stats(const StatsRequest& request) {
+  EventCounts counts{.stats = services().stats(request)};
+  set_scheduled_apart(counts, services(), request);
+  return std::move(counts.stats);
+}
+
+Backlog IEventRepository::backlog() {
+  EventCounts counts{.backlog = services().backlog()};
+  set_scheduled_apart(counts, services());
+  return counts.backlog;
+}
+
+std::vector<ChannelBacklog> IEventRepository::backlog_by_channel() {
+  EventCounts counts{.by_channel = services().backlog_by_channel()};
+  set_scheduled_apart(counts, services());
+  return std::move(counts.by_channel);
+}
+
+EventCounts IEventRepository::count_all() {
+  EventCounts counts = services().count_all();
+  set_scheduled_apart(counts, services());
+  return counts;
+}
 
 std::vector<DailyCount> IEventRepository::daily_stats(const DailyStatsRequest& request) {
   return services().daily_stats(request);

@@ -65,7 +65,7 @@ Backlog StoreServices::backlog() {
 }
 
 std::vector<ChannelBacklog> StoreServices::backlog_by_channel() {
-  std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t> counts;
+  CountsByChannel counts;
   for_each_event(repository_, unfinished_events(), [&](const Event& one) {
     ++counts[{one.publish_channel, one.topic}];
   });
@@ -75,6 +75,17 @@ std::vector<ChannelBacklog> StoreServices::backlog_by_channel() {
 }
 
 EventCounts StoreServices::count_all() { return {stats({}), backlog(), backlog_by_channel()}; }
+
+CountsByChannel StoreServices::count_scheduled(const StatsRequest& request) {
+  EventFilter filter = filter_of(request);
+  filter.statuses = {Status::pending};
+  const Timestamp now = repository_.now();
+  CountsByChannel counts;
+  for_each_event(repository_, filter, [&](const Event& one) {
+    if (!holds_aggregate(one, now)) ++counts[{one.publish_channel, one.topic}];
+  });
+  return counts;
+}
 
 std::vector<Event> StoreServices::sample_backlog(std::size_t limit) {
   // The events of each status, and apart from those the new ones, each by the time at which their wait ends.

@@ -3,6 +3,7 @@
 
 #include "waybill/subscription_tables.hpp"
 
+#include <algorithm>
 #include <numeric>
 
 namespace waybill {
@@ -51,6 +52,28 @@ void ISubscriptionTables::dequeue_all(const BySubscription<Id>& deliveries) {
 auto ISubscriptionTables::counts() -> BySubscription<Counts> {
   BySubscription<Counts> found;
   for (const Row& row : rows()) found.emplace_back(row.id, count(row.id));
+  return found;
+}
+
+auto ISubscriptionTables::count_scheduled(Timestamp now) -> BySubscription<std::uint64_t> {
+  constexpr std::size_t kPage = 1000;
+  const auto count_where = [](const auto& read_page, const auto& is_meant) {
+    std::uint64_t count = 0;
+    for (Walk walk{kPage};;) {
+      const auto page = read_page(walk);
+      count += static_cast<std::uint64_t>(std::count_if(page.begin(), page.end(), is_meant));
+      if (page.size() < kPage) return count;
+      walk.after = page.back().event;
+    }
+  };
+  const auto is_queued_ahead = [&](const Queued& one) { return one.since > now; };
+  const auto is_held_ahead = [&](const Held& one) {
+    return one.queued > now && one.due == one.queued && one.attempts == 0;
+  };
+  BySubscription<std::uint64_t> found;
+  for (const Row& row : rows())
+    found.emplace_back(row.id, count_where([&](const Walk& walk) { return queued(row.id, walk); }, is_queued_ahead) +
+                                   count_where([&](const Walk& walk) { return held(row.id, walk); }, is_held_ahead));
   return found;
 }
 

@@ -126,7 +126,7 @@ std::vector<const SubscriptionDefinition*> possible_recipients(Transaction& txn,
   return found;
 }
 
-std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
+std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn, std::map<Id, std::uint64_t>& scheduled) {
   const bool payloads = txn.catalog.needs_payloads();
   const std::size_t at_once = payloads ? 32 : kDeliveriesPerTxn;
   const Ids coming = events_awaiting_fan_out(txn);
@@ -147,6 +147,7 @@ std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
       for (const Id recipient : recipients) {
         Tables::Counts& one = counts[recipient];
         ++one.waiting;
+        if (!holds_aggregate(event, txn.now)) ++scheduled[recipient];
         one.oldest = std::min(since, one.oldest.value_or(since));
       }
     }

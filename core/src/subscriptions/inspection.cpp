@@ -10,6 +10,7 @@
 #include "deliveries.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/owed_events.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -110,6 +111,18 @@ std::set<Id> ids_with_held_deliveries(Transaction& txn) {
   return found;
 }
 
+/// Takes the scheduled deliveries out of `waiting`. A row tells that only by a time in the future, as do all recent
+/// rows after the clock was set back. So no subscription counts more of them than the store has scheduled events.
+void set_scheduled_deliveries_apart(IEventRepository& store, std::vector<SubscriptionStats>& all) {
+  if (std::all_of(all.begin(), all.end(), [](const SubscriptionStats& one) { return one.scheduled == 0; })) return;
+  std::uint64_t events = 0;
+  for (const auto& [place, count] : store.services().count_scheduled({})) events += count;
+  for (SubscriptionStats& one : all) {
+    one.scheduled = std::min({one.scheduled, one.waiting, events});
+    one.waiting -= one.scheduled;
+  }
+}
+
 }  // namespace
 
 // Returns each subscription's state, with the number of its deliveries that are behind another and the blocker of the
@@ -199,9 +212,12 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
   auto all =
       collect_in_read_txn<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
-        const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn);
+        std::map<Id, std::uint64_t> scheduled;
+        const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn, scheduled);
         std::map<Id, Tables::Counts> stored;
         for (const auto& counts : txn.tables.counts()) stored.insert(counts);
+        if (std::any_of(stored.begin(), stored.end(), [](const auto& one) { return one.second.waiting > 0; }))
+          for (const auto& [id, count] : txn.tables.count_scheduled(txn.now)) scheduled[id] += count;
         txn.load_all_progress();
         for (const SubscriptionDefinition& one : txn.catalog.all()) {
           Tables::Counts counts = stored[one.id];
@@ -221,17 +237,21 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
           stats.retrying = counts.retrying;
           stats.dead = counts.dead;
           stats.oldest = counts.oldest;
-          if (counts.waiting + counts.retrying > 0) continue;
-          // With nothing left to send, no probe will ever show that the destination is back, so don't report it as
-          // down.
-          stats.down_since.reset();
-          stats.endpoints_paused = 0;
-          stats.endpoints.clear();
+          stats.scheduled = scheduled[one.id];
         }
       });
   if (all.empty()) return all;
+  set_scheduled_deliveries_apart(store_, all);
   const std::vector<Outage> paused = paused_destinations(store_);
-  for (SubscriptionStats& one : all) add_outage(paused, one);
+  for (SubscriptionStats& one : all) {
+    add_outage(paused, one);
+    if (one.waiting + one.retrying > 0) continue;
+    one.oldest.reset();
+    // With nothing left to send, no probe will ever show that the destination is back, so don't report it as down.
+    one.down_since.reset();
+    one.endpoints_paused = 0;
+    one.endpoints.clear();
+  }
   return all;
 }
 

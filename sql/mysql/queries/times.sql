@@ -12,6 +12,11 @@ SELECT @@global.time_zone,
 FROM (SELECT UTC_TIMESTAMP() + INTERVAL months MONTH AS moment
       FROM (SELECT 0 AS months UNION SELECT 3 UNION SELECT 6 UNION SELECT 9) AS steps) AS seasons
 
+-- name: has_claim_by_waybill
+-- A row if one of the first events that were taken has a claim's time with a fraction of a second, unlike NOW().
+SELECT 1 FROM (SELECT last_publish_time FROM biz_outbox_event WHERE publish_status IN (1, 2, 3) LIMIT 100) AS few
+WHERE MICROSECOND(last_publish_time) <> 0 LIMIT 1
+
 -- name: time_sample
 -- A number that tells the unit of a column. A few rows are enough, and a column of NULLs costs no scan.
 SELECT MAX(sample) FROM (SELECT {column} AS sample FROM {source} LIMIT 100) AS few

@@ -51,6 +51,11 @@ FROM biz_outbox_event WHERE {is_unsettled} GROUP BY publish_status
 SELECT /* report */ publish_channel, topic, COUNT(*) FROM biz_outbox_event WHERE {is_unsettled} AND NOT {dead}
 GROUP BY publish_channel, topic ORDER BY publish_channel, topic NULLS FIRST
 
+-- name: count_scheduled
+SELECT /* report */ publish_channel, topic, COUNT(*) FROM biz_outbox_event
+WHERE {is_waiting} AND publish_status + 0 = 0 AND next_retry_time > ? AND {scheduled}{conditions}
+GROUP BY publish_channel, topic
+
 -- name: published
 SELECT /* report */ {what} FROM biz_outbox_event
 WHERE publish_status = 2 AND deleted = 0 AND last_publish_time >= ? AND (last_publish_time > ? OR id > ?)

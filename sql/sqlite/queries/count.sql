@@ -88,6 +88,11 @@ SELECT publish_channel, topic, sum(n) FROM (
     WHERE publish_status = 3 AND deleted = 0 AND NOT {dead} GROUP BY 1, 2)
 GROUP BY 1, 2 ORDER BY 1, 2
 
+-- name: count_scheduled
+-- ? now, and those of {conditions}.
+SELECT publish_channel, topic, count(*) FROM biz_outbox_event INDEXED BY idx_outbox_new
+WHERE publish_status = 0 AND deleted = 0 AND next_retry_time > ? AND {scheduled}{conditions} GROUP BY 1, 2
+
 -- name: first_pending
 -- NULL times are in id order already; the scheduled ones are few.
 SELECT min(id) FROM (

@@ -10,6 +10,7 @@ groups:
         # It fires when nothing reports on relays at all, or when no relay of a store reports and either
         # - one has reported within the last day, or
         # - the store lists none as running, and for 5 minutes events have waited and none was finished.
+        # Pending events that are scheduled or unwritten do not wait, and are not in the backlog.
         # The store does not list every relay (docs/operating/alerts.md), so an empty list alone proves nothing.
         expr: >-
           absent(waybill_relay_ready or waybill_relays_running)
@@ -20,7 +21,7 @@ groups:
                 max by (job, store) (waybill_relays_running) == 0
                 and max by (job, store) (
                   (min_over_time(waybill_events{status=~"pending|in_progress"}[5m])
-                   unless ignoring (status) (waybill_backlog_events == 0 and waybill_unwritten_events > 0))
+                   unless ignoring (status) min_over_time(waybill_backlog_events[5m]) == 0)
                   or min_over_time(waybill_subscription_deliveries{state="waiting"}[5m])) > 0
                 unless max by (job, store) (
                   changes((sum without (status) (waybill_events{status=~"succeeded|cancelled"})

@@ -19,7 +19,7 @@ tests:
               action: "Start one, or look why Prometheus does not reach it. Events are kept meanwhile."
               runbook_url: file:///usr/share/doc/waybill/docs/operating/alerts.md#waybillrelaymissing
 
-  - name: stores without a listed relay, where an unlisted one delivers, all is delivered, or only retention goes on
+  - name: stores without a listed relay, where an unlisted one delivers, nothing is owed, or only retention goes on
     interval: 1m
     input_series:
       - { series: 'waybill_relays_running{job="routed"}', values: 0x30 }
@@ -34,6 +34,11 @@ tests:
       - { series: 'waybill_events{job="unwritten",status="pending"}', values: 9x30 }
       - { series: 'waybill_unwritten_events{job="unwritten"}', values: 9x30 }
       - { series: 'waybill_backlog_events{job="unwritten"}', values: 0x30 }
+      - { series: 'waybill_relays_running{job="scheduled"}', values: 0x30 }
+      - { series: 'waybill_events{job="scheduled",status="pending"}', values: 9x30 }
+      - { series: 'waybill_scheduled_events{job="scheduled"}', values: 9x30 }
+      - { series: 'waybill_subscription_scheduled_deliveries{job="scheduled"}', values: 9x30 }
+      - { series: 'waybill_backlog_events{job="scheduled"}', values: 0x30 }
       - { series: 'waybill_relays_running{job="stuck"}', values: 0x30 }
       - { series: 'waybill_events{job="stuck",status="pending"}', values: 0x10 9x20 }
       - { series: 'waybill_events{job="stuck",status="succeeded"}', values: 90-1x30 }

@@ -16,6 +16,14 @@ std::vector<std::string>& saved_arguments() {
   return arguments;
 }
 
+/// With *** a command could never work; without a password it takes that of the environment.
+std::string without_password(const Url& store) {
+  std::string shown = store.redacted();
+  const std::string_view stars = ":***@";
+  if (const std::size_t at = shown.find(stars); at != std::string::npos) shown.replace(at, stars.size(), "@");
+  return shown;
+}
+
 }  // namespace
 
 void take_arguments(std::span<char*> arguments) {
@@ -47,11 +55,19 @@ std::string command_for(const Session& session, std::string_view verb) {
   const Url store = session.store_url();
   const bool is_redacted = store.password || store.option("password_command") != nullptr;
   if (is_redacted && !is_among_arguments(session.common.store)) return command;  // the file has it
-  // With *** the command could never work; without a password it takes that of the environment.
-  std::string shown = store.redacted();
-  const std::string_view stars = ":***@";
-  if (const std::size_t at = shown.find(stars); at != std::string::npos) shown.replace(at, stars.size(), "@");
-  return command + " --store " + shell_word(shown);
+  return command + " --store " + shell_word(without_password(store));
+}
+
+std::string with_store_in_commands(std::string message, const Session& session) {
+  constexpr std::string_view kPlace = "--store 'URL?";
+  if (message.find(kPlace) == std::string::npos || session.common.store.empty()) return message;
+  const std::string url = without_password(session.store_url());
+  if (url.find('\'') != std::string::npos) return message;
+  const std::string config = session.common.config.empty() ? "" : "--config " + shell_word(session.common.config) + " ";
+  const std::string words = config + "--store '" + url + (url.find('?') == std::string::npos ? "?" : "&");
+  for (std::size_t at = 0; (at = message.find(kPlace, at)) != std::string::npos; at += words.size())
+    message.replace(at, kPlace.size(), words);
+  return message;
 }
 
 }  // namespace waybill::cli

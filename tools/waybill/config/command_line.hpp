@@ -20,5 +20,7 @@ void take_arguments(std::span<char*> arguments);
 
 /// Returns `waybill VERB --store URL`, with --config if there is one, quoted for the shell, without the password.
 [[nodiscard]] std::string command_for(const Session& session, std::string_view verb);
+/// Puts the store's URL, without the password, where the library's message says `--store 'URL?OPTION'`.
+[[nodiscard]] std::string with_store_in_commands(std::string message, const Session& session);
 
 }  // namespace waybill::cli

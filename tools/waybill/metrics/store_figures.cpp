@@ -70,7 +70,8 @@ std::uint64_t rows_counted(const Figures* figures) {
   if (figures == nullptr) return 0;
   std::uint64_t rows = figures->stats.archived;
   for (const std::uint64_t events : figures->stats.by_status) rows += events;
-  for (const SubscriptionStats& one : figures->subscriptions) rows += one.waiting + one.retrying + one.dead;
+  for (const SubscriptionStats& one : figures->subscriptions)
+    rows += one.waiting + one.retrying + one.dead + one.scheduled;
   return rows;
 }
 
@@ -238,6 +239,7 @@ void StoreFigures::load_saved_figures() {
   }
   count_backlog(*store_, counts);
   counts.stats.oldest_pending = counts.backlog.oldest;
+  counts.stats.scheduled = std::min(counts.backlog.scheduled, counts.stats.of(Status::pending));
   auto figures = read_figures(*store_, expected_sources_, std::move(counts));
   {
     const std::lock_guard lock(mutex_);
@@ -359,8 +361,11 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
   for (const SourceLosses& source : figures->losses) lost += source.messages + source.uncounted;
   count("waybill_source_lost_messages_total", Type::counter,
         "Brokers discarded this many messages before a source read them. A loss of unknown size counts as one.", lost);
-  count("waybill_backlog_events", Type::gauge, "This many events are pending, in progress or waiting for a retry.",
+  count("waybill_backlog_events", Type::gauge,
+        "This many events are pending, in progress or waiting for a retry, without the scheduled ones.",
         figures->backlog.depth());
+  count("waybill_scheduled_events", Type::gauge,
+        "This many pending events are scheduled for later. They are not in the backlog.", figures->backlog.scheduled);
   count("waybill_unwritten_events", Type::gauge,
         "This many events are delivered, but their rows still say pending until a relay with --write-once updates "
         "them. They are not in the backlog.",

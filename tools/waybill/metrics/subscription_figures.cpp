@@ -23,6 +23,9 @@ void write_subscription_metrics(const std::vector<SubscriptionStats>& all, Times
   counts("state", {{"waiting", &SubscriptionStats::waiting},
                    {"retrying", &SubscriptionStats::retrying},
                    {"dead", &SubscriptionStats::dead}});
+  gauge("waybill_subscription_scheduled_deliveries",
+        "This many of a subscription's deliveries are scheduled for later. They do not count as waiting.",
+        [](const SubscriptionStats& one) { return static_cast<double>(one.scheduled); });
   page.metric("waybill_subscription_finished_total", MetricsPage::Type::counter,
               "This many of a subscription's deliveries were delivered, cancelled, expired (older than its max_age), "
               "or lost because the event was deleted first.");

@@ -48,7 +48,8 @@ ordered_json route_health_json(const DestinationHealth& route) {
        {"limits", limits_json(state.limits), !state.limits.empty()},
        {"label", route.label, !route.label.empty()},
        {"rate", route.rate, !route.rate.empty()},
-       {"expired", route.expired, route.expired > 0}});
+       {"expired", route.expired, route.expired > 0},
+       {"scheduled", route.scheduled, route.scheduled > 0}});
   if (state.endpoints_paused == 0) return object;
   set_members(object, {{"endpoints_paused", state.endpoints_paused}});
   for (const PausedEndpoint& one : state.endpoints)
@@ -127,8 +128,8 @@ void add_reasons(const std::vector<Problem>& reasons, std::string& event_json) {
 
 std::uint64_t backlog_of(const StoreCounts& counts) {
   const Stats& stats = counts.stats;
-  const std::uint64_t rows =
-      stats.of(Status::pending) + stats.of(Status::in_progress) + stats.of(Status::failed) - stats.dead;
+  const std::uint64_t rows = stats.of(Status::pending) - stats.scheduled + stats.of(Status::in_progress) +
+                             stats.of(Status::failed) - stats.dead;
   // `unwritten` events were delivered in write-once mode, but their rows still say pending, so `rows` is too high. They
   // can't be subtracted, because `stats` may be narrowed by a filter and they are counted for the whole store. The
   // whole store's backlog, which leaves them out, serves as an upper bound instead.
@@ -142,6 +143,7 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
   std::optional<std::int64_t> age;
   if (stats.oldest_pending) age = age_of(*stats.oldest_pending, counts.time) / std::chrono::seconds{1};
   set_members(object, {{"dead", stats.dead},
+                       {"scheduled", stats.scheduled, stats.scheduled > 0},
                        {"unwritten", counts.unwritten, counts.unwritten > 0},
                        {"backlog", backlog_of(counts)},
                        {"oldest_pending_age_s", age},

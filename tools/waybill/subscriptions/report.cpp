@@ -28,6 +28,7 @@ ReportJson subscription_stats_json(const SubscriptionStats& one, Timestamp now) 
   return {{"created", format_time(one.created)},
           {"waiting", one.waiting},
           {"retrying", one.retrying},
+          {"scheduled", one.scheduled},
           {"dead", one.dead},
           {"oldest_age_s", one.oldest ? ReportJson(age_of(*one.oldest, now) / std::chrono::seconds{1}) : ReportJson()},
           {"delivered", one.delivered},
@@ -219,15 +220,21 @@ void print_subscription_counts(const StoreCounts& counts, const StoreHealth& hea
   std::vector<Column> columns{{"SUBSCRIPTION", 0}};
   for (const char* title : {"WAITING", "RETRYING", "DEAD", "OLDEST", "DELIVERED", "CANCELLED", "EXPIRED", "LOST"})
     columns.push_back({title, 0, true});
+  const bool has_scheduled = totals_of(counts).scheduled > counts.backlog.scheduled;
+  if (has_scheduled) columns.push_back({"SCHEDULED", 0, true});
   columns.insert(columns.end(), {{"DESTINATION", 80}, {"LAST ERROR", 0}, {"", 80}});
   Table table{std::move(columns)};
   for (std::size_t at = 0; at < counts.subscriptions.size(); ++at) {
     const SubscriptionStats& one = counts.subscriptions[at];
-    table.add({one.subscription.name, std::to_string(one.waiting), std::to_string(one.retrying),
-               std::to_string(one.dead), one.oldest ? format_age(age_of(*one.oldest, counts.time)) : "",
-               std::to_string(one.delivered), std::to_string(one.cancelled), std::to_string(one.expired),
-               std::to_string(one.lost), status_text(health.subscriptions[at]),
-               one.last_error_time ? format_short(*one.last_error_time) : "", one.last_error});
+    std::vector<std::string> cells{one.subscription.name};
+    for (const std::uint64_t count : {one.waiting, one.retrying, one.dead}) cells.push_back(std::to_string(count));
+    cells.push_back(one.oldest ? format_age(age_of(*one.oldest, counts.time)) : "");
+    for (const std::uint64_t count : {one.delivered, one.cancelled, one.expired, one.lost})
+      cells.push_back(std::to_string(count));
+    if (has_scheduled) cells.push_back(std::to_string(one.scheduled));
+    cells.insert(cells.end(), {status_text(health.subscriptions[at]),
+                               one.last_error_time ? format_short(*one.last_error_time) : "", one.last_error});
+    table.add(std::move(cells));
   }
   table.print();
 }

@@ -49,6 +49,7 @@ Finding backlog_finding(const StoreCounts& counts) {
   if (const std::uint64_t more = totals.backlog - counts.backlog.depth(); more > 0)
     depth += " and " + std::to_string(more) + " for subscriptions";
   if (counts.unwritten > 0) depth += " (and " + std::to_string(counts.unwritten) + " delivered but not yet written)";
+  if (totals.scheduled > 0) depth += " (and " + std::to_string(totals.scheduled) + " scheduled for later)";
   if (!totals.oldest) return {Level::ok, "backlog", depth, {}};
   const Duration age = age_of(*totals.oldest, counts.time);
   const std::string seen = depth + ", the oldest from " + format_time(*totals.oldest);

@@ -21,8 +21,9 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kStatsExamples =
-    R"(The backlog is the events that are pending, in progress or waiting for a retry. Dead events have failed and are
-not retried automatically. Unroutable events are unfinished and match no route. The routes are those of --to, else those
+    R"(The backlog is the events that are pending, in progress or waiting for a retry, without the scheduled ones:
+those have never been tried, and their time has not come. Dead events have failed and are not retried automatically.
+Unroutable events are in the backlog and match no route. The routes are those of --to, else those
 of [[route]] in --config, else those of the relay that ran last on this store. The counts of archived, purged, dropped
 and unroutable events, and those of each route and subscription, cover the whole store, whatever the filter. A relay
 records each destination's state and last error in the store within a second of a change. For a destination that stays
@@ -118,6 +119,7 @@ void print_events(const StoreCounts& counts, const StoreHealth& health, bool is_
     if (status == Status::failed && stats.dead > 0) remark = std::to_string(stats.dead) + " of them dead";
     row(to_string(status), stats.of(status), remark);
   }
+  if (stats.scheduled > 0) row("scheduled", stats.scheduled, "of the pending: not due yet, and not in the backlog");
   if (counts.unwritten > 0) row("unwritten", counts.unwritten, "of the pending: delivered, but not yet written");
   // The backlog's age is known only for the whole store.
   row("backlog", backlog_of(counts), is_filtered ? "" : oldest(counts.backlog.oldest));

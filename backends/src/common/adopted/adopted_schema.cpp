@@ -11,6 +11,7 @@
 #include "common/adopted/adopted_store.hpp"
 #include "common/backups.hpp"
 #include "common/schema/schema.hpp"
+#include "common/times/zone_question.hpp"
 #include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
@@ -151,15 +152,15 @@ struct DeliveryTablesPlan {
     model.delivery_table = filter_location.delivery_table;
     const std::string_view create = statements.text("create_delivery_table");
     if (RowCopies::are_needed_for(model)) {
-      time_zone_assumption =
-          statements.driver().dialect->make_time_column_sql(statements, model, found.facts)->time_zone_assumption();
+      times_of_original = statements.driver().dialect->make_time_column_sql(statements, model, found.facts);
       copies = std::make_unique<RowCopies>(statements, model, found.facts);
       script = AdoptedTable::render_delivery(create, model);
     } else {
       script = table.emplace(make_adopted_table(statements, model, std::move(found.facts))).render_delivery(create);
-      time_zone_assumption = table->times().time_zone_assumption();
     }
   }
+
+  [[nodiscard]] const TimeColumnSql& times() const { return table ? table->times() : *times_of_original; }
 
   [[nodiscard]] std::string rules_note_name(const Driver& driver) const {
     return driver.kept_name(std::string(notes::kRules) + " of " + filter_location.metadata_scope);
@@ -187,8 +188,8 @@ struct DeliveryTablesPlan {
   std::optional<std::pair<std::string, std::string>> rename;  ///< The note to be set, and its value.
   std::optional<AdoptedTable> table;
   std::unique_ptr<RowCopies> copies;
-  std::string script;                ///< Creates the delivery table.
-  std::string time_zone_assumption;  ///< Says which time zone is assumed, if any.
+  std::shared_ptr<const TimeColumnSql> times_of_original;  ///< It is set with `copies`.
+  std::string script;                                      ///< Creates the delivery table.
 };
 
 }  // namespace
@@ -218,6 +219,12 @@ InitializedTable read_initialized_table(Statements& statements, const TableModel
 std::pair<TableModel, TableFacts> resolve_model_and_table(Statements& statements, const TableModel& model) {
   ResolvedTableModel found = resolve_table_model(statements, model);
   return {std::move(found.model), std::move(found.facts)};
+}
+
+void require_zone_of_table(Statements& statements, const TableModel& model, const std::string& scope) {
+  const ResolvedTableModel found = resolve_table_model(statements, model);
+  const Dialect& dialect = *statements.driver().dialect;
+  dialect.make_time_column_sql(statements, found.model, found.facts)->require_zone(statements, scope);
 }
 
 bool is_delivery_table_taken(Statements& statements, const TableModel& model) {
@@ -258,6 +265,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       const DeliveryTablesPlan plan(statements, given);
       const auto served = recorded_source_table(statements, plan.model);
       if (served) require_own_delivery_table(plan.model, served);
+      if (!served) plan.times().require_zone(statements, plan.filter_location.metadata_scope);
       const std::string_view functions = statements.driver().text(kFunctionsScriptName);
       if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
         statements.driver().execute(std::string(functions), "create the functions that read existing tables");
@@ -274,7 +282,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       source_table_entry(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
       if (log && !plan.filter_location.decision_message.empty())
         log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter_location.decision_message);
-      if (log && !plan.time_zone_assumption.empty()) log(LogLevel::info, plan.time_zone_assumption);
+      if (const std::string zone = plan.times().time_zone_assumption(); log && !zone.empty()) log(LogLevel::info, zone);
     });
   };
   try {
@@ -315,7 +323,11 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
   text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
           "\n\n" + served(message);
   if (!chosen || chosen->table == message.table) return first_notes + render(text);
-  const DeliveryTablesPlan plan(connect(), *chosen);
+  Statements& statements = connect();
+  const DeliveryTablesPlan plan(statements, *chosen);
+  // The first relay asks for the zone. But it knows a script's work by the first rules, which such a table won't get.
+  if (!has_table(statements, plan.model.delivery_table) && !plan.is_without_history(statements))
+    plan.times().require_zone(statements, plan.filter_location.metadata_scope);
   first_notes += first_note_sql(*driver.dialect, plan.rules_note_name(driver), first_rules.of_users_table,
                                 source_table_entry(driver, plan.model.delivery_table).name, {plan.failed_rows()});
   text += plan.script + "\n\n";

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "common/adopted/adopted_columns.hpp"
+#include "common/times/zone_question.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {
@@ -116,6 +117,12 @@ ServerTimeColumnSql::ServerTimeColumnSql(Statements& statements, const TableMode
   // TimeZone::find_or_throw() throws for a zone's name, with advice.
   if (!offset) (void)TimeZone::find_or_throw(server_zone_);
   server_offset_ = offset.value_or(Duration{0});
+}
+
+void ServerTimeColumnSql::require_zone(Statements& statements, const std::string& scope) const {
+  if (zone_ || !server_zone_.empty() || !needs_zone()) return;
+  const ServerZone server = zone_of_server(statements);
+  if (!server.is_utc && !is_zone_settled(statements, scope)) throw ZoneNeeded(server, table_);
 }
 
 bool ServerTimeColumnSql::is_zoneless(const Column& column) const { return is_of_type(column, types_.zoneless); }

@@ -48,6 +48,10 @@ class TimeColumnSql {
   /// Returns SQL for the last change of a finished row, or nothing if no column records it.
   [[nodiscard]] virtual std::string finished_time_sql() const;
 
+  /// Returns whether any of the table's times may name no zone.
+  [[nodiscard]] bool needs_zone() const;
+  /// Does what require_zone_of_table() says. Without a server, there is no zone to ask about.
+  virtual void require_zone(Statements& /*statements*/, const std::string& /*scope*/) const {}
   /// Returns a line for `init` that names the zone assumed when none is configured, or nothing.
   [[nodiscard]] std::string time_zone_assumption() const;
   /// Tells `doctor` in which zone the times are read.
@@ -67,7 +71,6 @@ class TimeColumnSql {
   [[nodiscard]] const Column& column(std::string_view name) const { return columns_.find(name)->second; }
   /// Returns the column, followed by the others that are probably written in the same format.
   [[nodiscard]] std::vector<const Column*> columns_in_same_format(std::string_view name) const;
-  [[nodiscard]] bool needs_zone() const;
 
   const Dialect& dialect_;
   std::string table_;              ///< The name for messages.
@@ -89,6 +92,7 @@ class TimeColumnSql {
 class ServerTimeColumnSql : public TimeColumnSql {
  public:
   [[nodiscard]] std::string unreadable_condition(std::string_view /*name*/) const final { return {}; }
+  void require_zone(Statements& statements, const std::string& scope) const final;
 
  protected:
   /// The names of the types for times, as the server's users know them. They are in lower case in TableFacts.

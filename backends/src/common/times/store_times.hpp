@@ -31,6 +31,8 @@ class StoreTimeFormat {
   /// Returns UtcOffsets::is_zone_configured without a statement.
   [[nodiscard]] virtual bool is_zone_configured() const = 0;
   [[nodiscard]] virtual UtcOffsets offsets() = 0;
+  /// Throws ConfigError if the table's first relay has to be told the zone. Is called only if none is configured.
+  virtual void require_zone() {}
   /// Returns warnings only.
   [[nodiscard]] virtual std::vector<Finding> findings() { return {}; }
   /// Corrects times that were written in the wrong unit. In a write transaction it corrects their rows, too.

@@ -2,12 +2,16 @@
 // The operations on a store that its author need not write. This header is internal.
 
 #include <functional>
+#include <map>
 #include <memory>
 
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::detail {
+
+/// Numbers of events, by their channel and topic.
+using CountsByChannel = std::map<std::pair<std::string, std::optional<std::string>>, std::uint64_t>;
 
 /// What IEventRepository::services() returns. It lives as long as that connection, and has its thread rule and errors.
 ///
@@ -24,10 +28,13 @@ class StoreServices {
   // These implement the members of IEventRepository that have the same names.
 
   virtual void scan(const EventFilter& filter, Page page, const SummaryVisitor& visit);
+  // These four count scheduled events like any pending ones. IEventRepository sets them apart, by count_scheduled().
   [[nodiscard]] virtual Stats stats(const StatsRequest& request);
   [[nodiscard]] virtual Backlog backlog();
   [[nodiscard]] virtual std::vector<ChannelBacklog> backlog_by_channel();
   [[nodiscard]] virtual EventCounts count_all();
+  /// Counts the selected events that are scheduled and not yet due, which are those that fail holds_aggregate().
+  [[nodiscard]] virtual CountsByChannel count_scheduled(const StatsRequest& request);
   [[nodiscard]] virtual std::vector<Event> sample_backlog(std::size_t limit);
   /// By default it counts the events that are still there, so rollup() has nothing to keep.
   [[nodiscard]] virtual std::vector<DailyCount> daily_stats(const DailyStatsRequest& request);
@@ -35,6 +42,8 @@ class StoreServices {
   [[nodiscard]] virtual std::vector<Attempt> attempts(std::int64_t /*event_id*/) { return {}; }
   [[nodiscard]] virtual std::vector<AttemptOfEvent> recent_attempts(std::size_t /*limit*/) { return {}; }
   [[nodiscard]] virtual std::vector<Finding> diagnose() { return {}; }
+  /// Throws ConfigError if nothing may be delivered before the user has named the time zone of the table's times.
+  virtual void require_time_zone() {}
   [[nodiscard]] virtual std::size_t waits_ahead() { return 0; }
   virtual void refresh_clock() {}
   virtual void set_note(std::string_view name, std::string_view value);

@@ -70,7 +70,7 @@ function tiles(query) {
   const shown = [backlog, delivered, limit, ...(query.subscription ? [dead] : [])].map((one) => one.element);
   /** @type {(destination: Destination, deadOnes?: number) => void} */
   const set = (destination, deadOnes = 0) => {
-    backlog.set(count(destination.backlog));
+    backlog.set(count(destination.backlog), destination.scheduled ? t("scheduled", { n: destination.scheduled }) : "");
     delivered.set(count(destination.delivered_per_minute), t(query.route ? "per_minute" : "in_a_minute"));
     limit.set(destination.rate ?? t("no_limit"));
     dead.set(count(deadOnes), "", deadOnes > 0 ? "bad" : "");

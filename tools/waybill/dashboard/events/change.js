@@ -33,7 +33,7 @@ async function bound(verb, answer, subscription) {
   if (verb === "again") return 0;
   const { by_status: now, subscriptions = [] } = await ask("stats");
   const its = subscriptions.find(({ name }) => name === subscription)?.figures;
-  if (its) return its.retrying + its.dead + (verb === "cancel" ? its.waiting : 0);
+  if (its) return its.retrying + its.dead + (verb === "cancel" ? its.waiting + its.scheduled : 0);
   const deliveries = subscriptions.reduce((sum, { figures }) => sum + figures.dead + figures.retrying, 0);
   return now.failed + deliveries + (verb === "retry" ? 0 : now.pending);
 }

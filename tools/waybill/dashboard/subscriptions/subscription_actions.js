@@ -123,7 +123,7 @@ function rotate({ name, signed }) {
 
 /** @type {Action} */
 function remove({ name, configured, figures }, done) {
-  const n = figures ? figures.waiting + figures.retrying + figures.dead : 0;
+  const n = figures ? figures.waiting + figures.scheduled + figures.retrying + figures.dead : 0;
   const text = [t("remove_help"), n > 0 && t("remove_loses", { n }), configured && t("remove_configured")];
   const go = h("button", { class: "danger" }, t("remove_go"));
   openDialog(t("remove", { name }), [question(text.filter(Boolean).join(" "))], go, async () => {

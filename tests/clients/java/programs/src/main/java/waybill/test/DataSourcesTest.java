@@ -50,11 +50,10 @@ class DataSourcesTest {
     }
 
     @Test
-    void createdTablesGetTheZoneOfThePool() throws Exception {
+    void theRelayIsToldTheZoneOfThePool() throws Exception {
         try (Database database = Database.lastMysql(false); HikariDataSource pool = Login.of(database).pool()) {
             pool.addDataSourceProperty("connectionTimeZone", "GMT+3");
-            handlers(pool).createTables(true).prepareTables();
-            assertEquals("+03:00", database.sql("SELECT value FROM waybill_note WHERE name = 'time zone'"));
+            assertTrue(StoreLogin.of(pool).url().contains("connectionTimeZone=GMT%2B3"));
         }
     }
 
