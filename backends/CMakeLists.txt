@@ -110,7 +110,8 @@ if(WAYBILL_WITH_LOG)
   if(WAYBILL_WITH_POSTGRES)
     waybill_sources_in(waybill_backends src/postgres/log postgres_log postgres_reader postgres_sql postgres_start
       replication_connection replication_slot slot_advice wal_history)
-    waybill_sources_in(waybill_backends src/postgres/log postgres_shards logged_relations attached_partitions)
+    waybill_sources_in(waybill_backends src/postgres/log postgres_shards postgres_read_ahead logged_relations
+      attached_partitions)
   endif()
 endif()
 

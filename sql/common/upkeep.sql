@@ -31,3 +31,12 @@ WHERE 1 = 1{unowed} ORDER BY id LIMIT ?
 -- ? limit.
 SELECT {key_bound}, CASE WHEN {finished_by_key} AND {visible} THEN {finished_time} END FROM {source} AS t{by_key}
 WHERE {has_key}{unowed} ORDER BY {key_order} LIMIT ?
+
+-- name: replace_dead
+-- ? the fourteen columns of the new event, ? due time, ? create_time, ? now, ? id. The row keeps only its place.
+UPDATE biz_outbox_event
+SET event_no = ?, aggregate_type = ?, aggregate_id = ?, event_type = ?, event_version = ?, event_source = ?,
+    publish_channel = ?, topic = ?, routing_key = ?, event_payload = ?, event_headers = ?, trace_id = ?, remark = ?,
+    max_retry_count = ?, next_retry_time = ?, create_time = ?, update_time = ?, publish_status = {to:requeue},
+    retry_count = 0, version = 0, fail_reason = NULL, last_publish_time = NULL
+WHERE id = ? AND {from:requeue} AND deleted = 0

@@ -75,6 +75,8 @@ class Case(unittest.TestCase):
         return self.stack.enter_context(self.server.session(self.database))
 
     def url(self, login=None, **options):
+        if KIND != "postgres" and "table" not in options:  # Nothing else orders the rows of Debezium's table there.
+            options = {"order": "id", **options}
         options = {name: value for name, value in {"table": "debezium", **options}.items() if value is not None}
         return changed(self.server.url, user=login, database=self.database, **options)
 

@@ -202,6 +202,32 @@ class Rows(Case):
         for _, arrived in relays:
             self.assert_same([one for one in arrived() if one["event_no"] != "read"], polled)
 
+    def test_change_that_commits_after_the_due_time_still_cancels_or_moves_the_event(self) -> None:
+        relays = [self.start_printing(store) for store in (FILE, MEMORY)]
+        self.wait_for_log("consuming", times=2)
+        due = int(time.time()) + 4
+        changes = {"cancelled": "state = 'OFF'", "moved": f"due = due + {FAR}", "locked_first": "state = 'OFF'",
+                   "rolled_back": "state = 'OFF'"}
+        for number in *changes, "untouched":
+            self.add(number, due)
+        sessions = {number: self.session() for number in changes}
+        for number, session in sessions.items():
+            session("BEGIN")
+            if number == "locked_first":  # On PostgreSQL, two transaction ids then hold the row.
+                session.each(f"SELECT id FROM jobs WHERE number = '{number}' FOR UPDATE", "SAVEPOINT later")
+            session(f"UPDATE jobs SET {changes[number]} WHERE number = '{number}'")
+        self.wait(lambda: all(arrived() for _, arrived in relays))
+        self.assertGreaterEqual(time.time(), due)
+        self.add("later", int(time.time()) + 2)
+        self.wait(lambda: all(len(arrived()) >= 2 for _, arrived in relays))
+        for number, session in sessions.items():
+            session("ROLLBACK" if number == "rolled_back" else "COMMIT")
+        self.wait(lambda: self.stats()["by_status"]["cancelled"] == 2)
+        self.wait(lambda: all(len(arrived()) >= 3 for _, arrived in relays))
+        for relay, arrived in relays:
+            self.stop(relay)
+            self.assertEqual([one["event_no"] for one in arrived()], ["untouched", "later", "rolled_back"])
+
     def test_a_relay_that_takes_over_still_cancels_a_scheduled_event_whose_row_is_deleted(self):
         first, _ = self.start_printing(FILE)
         self.wait_for_log("consuming")

@@ -14,6 +14,7 @@ waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB wa
   log_rows_test.cpp
   log_straight_test.cpp
   log_test.cpp
+  order_test.cpp
   reader_lease_test.cpp
   reading_test.cpp
   reread_test.cpp

@@ -68,7 +68,8 @@ TEST_CASE("a source with an inbox keeps an oversized event as dead, and does not
   std::vector<Texts> batches;
   ScriptedSource source("", "max_payload=1000");
   receive_into(source, batches);
-  source.take({message_with(event_json("E1", '"' + std::string(1000, 'x') + '"')), message_with(event_json("E2"))});
+  source.take(
+      {message_with(event_json("E1", '"' + std::string(1000, 'x') + '"')), message_with(cloudevent_json("E2"))});
   CHECK(batches == std::vector<Texts>{{"E2"}});
   CHECK(source.status().dead == 1);
 }

@@ -159,6 +159,26 @@ TEST_CASE_METHOD(ScriptedLog, "a log source that never had a scheduled event que
   CHECK(calls["query"] == 0);
 }
 
+TEST_CASE_METHOD(ScriptedLog, "a scheduled event is not sent before its row is decided, and then at once") {
+  use_file();
+  const Duration delay = GENERATE(Duration{-1s}, Duration{1s}, Duration{10s});
+  for (const char* number : {"cancelled", "kept"}) {
+    commit_delayed(number, delay);
+    states[number].is_undecided = true;
+  }
+  start(1ms);
+  for (int turn = 0; turn < 400; ++turn) {
+    deliver();
+    pass(250ms);
+  }
+  CHECK(pending() == Numbers{"cancelled", "kept"});
+  states["cancelled"].is_wanted = states["kept"].is_undecided = false;
+  pass(700ms);
+  deliver();
+  CHECK(numbers_of(stored(Status::succeeded)) == Numbers{"kept"});
+  CHECK(numbers_of(stored(Status::cancelled)) == Numbers{"cancelled"});
+}
+
 TEST_CASE_METHOD(ScriptedLog, "a scheduled event waits, with few queries, while its row can't be checked") {
   use_file();
   commit_delayed("E1", 20s);

@@ -108,12 +108,12 @@ TEST_CASE("a reread resolves only the dead messages that now parse, and logs at 
   CHECK(source.logged("stays dead: number={header.id}") == 10);
 }
 
-TEST_CASE("a reread stores all events of a dead message even if the store is full at the first try") {
+TEST_CASE("a reread stores all events of a dead message even if the store is locked at the first try") {
   const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::invalid, SIZE_MAX);
   source.take({message_with(event_json("E1") + '\n' + event_json("E2"))});
-  source.fail("append", ErrorCode::full);
+  source.fail("replace_dead", ErrorCode::busy);
   CHECK(source.reread().read == 1);
   CHECK(source.numbers() == Texts{"E1", "E2"});
 }
@@ -133,15 +133,15 @@ TEST_CASE("a reread that is stopped or loses its store leaves the message dead")
   ScriptedSource source;
   keep_and_mend(source);
   SECTION("when the store is away") {
-    source.fail("append", ErrorCode::unavailable);
+    source.fail("replace_dead", ErrorCode::unavailable);
     CHECK_THROWS_AS(source.reread(), StorageError);
   }
   SECTION("when it is stopped") {
     CHECK(source.reread([] { return false; }).read == 0);
   }
   SECTION("when it is stopped while the store is locked") {
-    source.fail("append", ErrorCode::busy);
-    CHECK_THROWS_AS(source.reread([&] { return source.watch.calls["append"] == 0; }), StorageError);
+    source.fail("replace_dead", ErrorCode::busy);
+    CHECK_THROWS_AS(source.reread([&] { return source.watch.calls["replace_dead"] == 0; }), StorageError);
   }
   CHECK(source.dead().size() == 1);
   CHECK(source.numbers().empty());

@@ -120,6 +120,10 @@ class WatchedStore final : public ForwardingServices {
     called("append_dead", events);
     inner_services_.append_dead(events, reasons);
   }
+  void replace_dead(std::span<const NewEvent> events) override {
+    called("replace_dead", events);
+    inner_services_.replace_dead(events);
+  }
   bool is_consumed(std::string_view consumer, std::string_view event_no) override {
     called("is_consumed");
     return inner_services_.is_consumed(consumer, event_no);

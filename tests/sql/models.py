@@ -139,6 +139,8 @@ case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) 
 
 change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
 change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
+case("replace_dead", rows(lambda e: e.id == ONE and is_in(e, FAILED)),
+     ["new", "ORDER", "1", "PAID", 1, "shop", "MQ", None, None, "{}", None, None, None, 5, NOW, NOW, NOW, ONE])
 case("reschedule_row", rows(lambda e: e.id == ONE and is_in(e, PENDING, DONE, FAILED, CANCELLED)), sqlite=[ONE, FAR],
      names={"pending": "0"})
 case("reschedule_rows", rows(lambda e: e.id in SOME and is_in(e, DONE)), mysql=[DONE], names={"pending": "0"})

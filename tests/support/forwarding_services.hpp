@@ -70,6 +70,7 @@ class ForwardingServices : public ForwardingRepository, public detail::StoreServ
   void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons) override {
     inner_services_.append_dead(events, reasons);
   }
+  void replace_dead(std::span<const NewEvent> events) override { inner_services_.replace_dead(events); }
   bool is_consumed(std::string_view consumer, std::string_view event_no) override {
     return inner_services_.is_consumed(consumer, event_no);
   }

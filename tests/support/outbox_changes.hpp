@@ -154,7 +154,7 @@ template <class MakeProgram>
   EventFilter filter;
   filter.aggregate_type = "ORDER";
   filter.aggregate_id = "17";
-  return numbers_of(store.query(filter, {.limit = kWriters * kRounds})) == committed;
+  return numbers_of(store.query(filter, {.limit = kWriters * kRounds, .after_id = {}})) == committed;
 }
 
 }  // namespace waybill::test

@@ -113,9 +113,4 @@ class Session {
   void write_line(std::string_view level, const std::string& text) const;
 };
 
-/// Returns whether a dead event holds up its aggregate in this store. An event that is refused then does so too.
-[[nodiscard]] inline bool dead_event_blocks(const StoreRules& rules, const StoreTraits& store) {
-  return rules.value_or_default("order", store) == "aggregate" && rules.value_or_default("dead-head", store) == "block";
-}
-
 }  // namespace waybill::cli

@@ -4,6 +4,7 @@
 #include "common/consuming.hpp"
 
 #include "common/dialect.hpp"
+#include "common/subscription_changes.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -37,6 +38,23 @@ std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEven
       rejections.push_back({Token{ids.front(), 1, owner}, Command::reject, std::nullopt, reasons[at]});
     }
     return rejections;
+  });
+}
+
+// An event without a due time gets the present one, as after a requeue. Running relays find it by that, although their
+// search for new events has passed its id.
+void replace_dead_events(OpenStore& store, std::span<const NewEvent> events, Timestamp now) {
+  store.write("reread", [&] {
+    std::vector<std::int64_t> ids;
+    for (const NewEvent& event : events) {
+      Statement& row = store.rows().named("replace_dead");
+      row.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type, event.event_version);
+      row.add(event.event_source, event.publish_channel, event.topic, event.routing_key, event.event_payload);
+      row.add(event.event_headers, event.trace_id, event.remark, event.max_retry_count);
+      row.add(event.next_retry_time.value_or(now), event.create_time.value_or(now), now);
+      if (row.add_id(event.id.value()).run() != 0) ids.push_back(*event.id);
+    }
+    note_changed(store.table(), ids);
   });
 }
 

@@ -15,6 +15,8 @@ namespace waybill::backends {
 [[nodiscard]] std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEvent> events,
                                                      std::span<const std::string> reasons, Timestamp now,
                                                      const Table::ListEvents& ask);
+/// Implements StoreServices::replace_dead().
+void replace_dead_events(OpenStore& store, std::span<const NewEvent> events, Timestamp now);
 [[nodiscard]] bool is_in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no);
 void add_to_inbox(OpenStore& store, std::string_view consumer, std::span<const std::string> numbers);
 

@@ -328,6 +328,11 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     const auto ask = [&](const EventFilter& filter, const Page& page) { return list_events(store_, filter, page); };
     static_cast<void>(settle(append_claimed(store_, events, reasons, now(), ask)));
   }
+  void replace_dead(std::span<const NewEvent> events) override {
+    require_valid(events, store_.options().limits);
+    replace_dead_events(store_, events, now());
+    store_.reset_claim_cursors();  // The events lie before them.
+  }
   bool is_consumed(std::string_view consumer, std::string_view event_no) override {
     return is_in_inbox(store_, consumer, event_no);
   }

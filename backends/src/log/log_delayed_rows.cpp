@@ -52,7 +52,7 @@ std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::str
 // application has cancelled the event, so the event is kept unless were_deleted() proves a DELETE.
 std::vector<RowLookupResult> LogReader::look_up_with_deletes(std::span<const std::string> references) {
   if (!can_look_up()) return std::vector<RowLookupResult>(references.size());
-  std::vector<RowLookupResult> lookups = look_up_rows(tables_, references);
+  std::vector<RowLookupResult> lookups = look_up_rows(tables_, references, server_now());
   const auto hash_of = [](const RowLookupResult& one) {
     return detail::fnv1a(one.table + ' ' + one.key, microseconds_of(one.recorded_info.written_at));
   };

@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t kMaxSlotNameLength = 56;
 constexpr std::string_view kSlotCharacters = "abcdefghijklmnopqrstuvwxyz0123456789_";
 
-constexpr std::array<OptionSpec, 11> kLogOptions{{
+constexpr std::array<OptionSpec, 12> kLogOptions{{
     {"table", OptionType::text, "",
      "the outbox table: biz_outbox_event, or a layout such as debezium; by default the table that [source.table] in "
      "--config describes"},
@@ -35,6 +35,8 @@ constexpr std::array<OptionSpec, 11> kLogOptions{{
      "default: waybill_DATABASE_TABLE"},
     {"existing", OptionType::choice, "deliver",
      "at the first start: deliver the unfinished rows that the table already has, or skip them", "deliver|skip"},
+    {"order", OptionType::text, "",
+     "the column by which rows are sorted when they are read from the table; default: the mapping's `order`"},
     {"in_flight", OptionType::integer, "1000", "the most rows that are stored in one transaction", "1..10000"},
     {"buffer", OptionType::bytes, "8MiB",
      "with --store memory:, how much memory undelivered events may use; while it is full, no more of the log is read",
@@ -105,6 +107,7 @@ LogOptions read_log_options(const std::string& kind, const Url& url, const OpenC
   const Options& given = options.url_options;
   std::erase_if(options.store_url.query, [&](const auto& one) { return !has_option(store, one.first); });
   options.model = chosen_table(given.text("table"), context.table, given.text("layout")).value_or(own_table_model());
+  if (given.given("order")) options.model.order = given.text("order");
   options.reads_existing_rows = given.text("existing") != "skip" && !options.model.skip_existing;
   options.database = database_in(url);
   options.address = url.host + ':' + std::to_string(url.port.value_or(0));

@@ -70,6 +70,7 @@ void LogReader::start(const std::string& position) {
     position_.unread_tables = position_.tables_without_floor = position_.children_with_unsent_rows = {};
   }
   apply_table_options();
+  apply_late_skip();
   if (position_.reads_existing_rows) verify_unseen_tables();
   if (feed_.seek == "table") {  // No row counts as skipped or as read, not even in a gap that lies ahead.
     position_.transaction_id_horizon = 0;
@@ -281,6 +282,15 @@ void LogReader::begin_table_read(TableRead::Snapshot snapshot, std::string gap_c
                       TableRead::ReadOptions{std::move(gap_condition), options_.reads_existing_rows, is_streaming_});
 }
 
+bool LogReader::leave_row_to_log(LogTable& table, std::span<const Value> values, Timestamp committed) {
+  if (committed < position_.seek_time || !table.is_event(values)) return true;
+  if (table_read_->leave_out(table.map_row(values, committed, {}).ranked_fingerprint.fingerprint)) return true;
+  warn(
+      "the log has too many unread rows to tell them all from those of the table, so the newest may come before "
+      "earlier rows that were deleted");
+  return false;
+}
+
 void LogReader::begin_part_read(TableRead::Snapshot snapshot, TableRead::Part part) {
   table_read_.emplace(std::move(snapshot), tables_, position_,
                       TableRead::ReadOptions{part.condition, false, is_streaming_, part});
@@ -362,7 +372,10 @@ bool LogReader::add_to_batch(LogTable& table, std::span<const Value> values, Map
     record_first_row(table.name(), sample_of(table, values, row));
   row.log_event.home = home_of(table, row);
   std::optional<DelayedRowInfo> delayed;
-  if (table.has_status() && row.due_at && *row.due_at > written + kMinScheduledDelay) delayed = {*row.due_at, written};
+  // A row from the table has been there for a while. It may be due by now, and its cancellation not yet committed.
+  const bool is_existing = row.log_event.place.starts_with(LogRow::kExisting);
+  const Timestamp since = is_existing ? std::min(written, row.created_at.value_or(written)) : written;
+  if (table.has_status() && row.due_at && *row.due_at > since + kMinScheduledDelay) delayed = {*row.due_at, written};
   if (delayed || options_.settings.delete_after)
     row.log_event.reference = reference_to(options_.settings.name, delayed, table, values, row);
   if (delayed) delayed_event_indexes_.push_back(batch_.events.size());

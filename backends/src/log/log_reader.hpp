@@ -21,7 +21,8 @@ inline constexpr std::chrono::seconds kLockIdleLimit{60};
 ///   may have advanced the record, so start() chooses between them. Each takeover raises the fencing token, and a
 ///   position with an earlier token is never confirmed, so a former reader can't move the record back.
 /// - Some rows are only in the table: those from before the first start, and those of a part of the log that the server
-///   has discarded (a "gap"). TableRead reads them before the log continues. The log may have the same rows, so the
+///   has discarded (a "gap"). TableRead reads them before the log continues. It leaves out the rows that the log will
+///   bring, because those would pass the rows that only the log has. A few may come from both all the same, so the
 ///   reader remembers the latest ones from the table and drops them when they come again.
 /// - The application may cancel or delete the row of a delayed event. Such rows are looked up before their batch is
 ///   returned.
@@ -108,6 +109,9 @@ class LogReader : public ILogReader {
   [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }
   /// Begins to read the tables. The log is not read until that is done, unless its stream is already open.
   void begin_table_read(TableRead::Snapshot snapshot, std::string gap_condition = {});
+  /// Takes a row that was found by reading ahead in the log, so that the table read, which has not returned a row yet,
+  /// leaves it to the log. Pass only rows that the stream will take. Returns false if no more can be remembered.
+  bool leave_row_to_log(LogTable& table, std::span<const Value> values, Timestamp committed);
   /// Begins to read only these rows. Call it only while needs_table_read() is false.
   void begin_part_read(TableRead::Snapshot snapshot, TableRead::Part part);
   /// Names the transaction to which the following rows belong. It may be called repeatedly for one transaction.
@@ -176,6 +180,7 @@ class LogReader : public ILogReader {
   void choose_position(const std::string& given);
   void require_no_earlier_slot();
   void adapt_to_changed_table();
+  void apply_late_skip();
   void adapt_to_changed_pattern(const std::string& former);
   [[nodiscard]] std::uint64_t current_skip_floor_of(const std::string& name);
   void lower_skip_floor(const LogTable& table, const MappedRow& row, Timestamp written);

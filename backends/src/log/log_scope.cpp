@@ -86,6 +86,16 @@ void LogReader::adapt_to_changed_pattern(const std::string& former) {
   for (const std::string& name : added) record_skip_floor(name);
 }
 
+// A first start may have stopped before its first row, to ask for the order of the existing rows. The answer may be
+// existing=skip, so that still counts. A read that --seek has asked for has floors.
+void LogReader::apply_late_skip() {
+  if (options_.reads_existing_rows || !position_.reads_existing_rows || position_.fills_gap || !feed_.seek.empty() ||
+      !position_.skip_floors.empty() || !position_.rows_read_summary.empty())
+    return;
+  position_.reads_existing_rows = false;
+  for (const std::string& name : tables_.names()) record_skip_floor(name);
+}
+
 // Returns a floor above all rows that the table has now. It is 0 for an empty table, and kUnknownFloor if the key can't
 // tell or the table may not be read.
 std::uint64_t LogReader::current_skip_floor_of(const std::string& name) {

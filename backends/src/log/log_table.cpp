@@ -116,6 +116,7 @@ LogTable::SortOrder LogTable::order() const {
     order.terms = {term(model_.order)};
   } else if (!holds_numbers_or_times(*facts_.column(key_columns_.back()))) {
     if (server_traits_.order_of_writing != nullptr) order = server_traits_.order_of_writing(*this);
+    order.depends_on_text_key = order.terms.empty();
     const std::string by = has_create_time()      ? "by create_time"
                            : !order.terms.empty() ? "as their transactions began to write"
                                                   : "by their key";
@@ -128,7 +129,7 @@ LogTable::SortOrder LogTable::order() const {
   for (const auto& [value, column] : order.terms) {
     // The text of such a value is rounded, or does not compare as the value sorts.
     for (const char* inexact : {"float", "double", "real", "enum", "set", "bit", "json"})
-      if (column.type.starts_with(inexact)) return {order.terms, "", order.order_warning};
+      if (column.type.starts_with(inexact)) return {order.terms, "", order.order_warning, order.depends_on_text_key};
     order.terms_hash += value + column.type + column.collation;
   }
   order.terms_hash = detail::hex_digits(detail::fnv1a(order.terms_hash));

@@ -72,7 +72,8 @@ class LogTable {
     /// A hash of the terms. An interrupted read can continue after its last row only while this hash is unchanged. It
     /// is empty if the terms' values can't be compared exactly.
     std::string terms_hash{};
-    std::string order_warning{};  ///< Says why this may not be the order of commits, or is empty.
+    std::string order_warning{};      ///< Says why this may not be the order of commits, or is empty.
+    bool depends_on_text_key{false};  ///< Where the other terms are equal, a key decides that need not rise.
   };
   /// What differs between the servers.
   struct ServerTraits {
@@ -87,6 +88,8 @@ class LogTable {
     bool sorts_nulls_first{false};
     /// A suffix that makes a SELECT wait for rows whose commit is not visible yet.
     std::string_view await_commit_clause{};
+    /// A suffix for a WHERE clause that leaves out the rows which an open transaction has changed, without waiting.
+    std::string_view settled_rows_clause{};
     std::string_view row_security_query{};   ///< The query returns whether the session may not see all rows of a table.
     std::string_view row_file_expression{};  ///< SQL for RELATION.FILE, where the row `t` is stored.
     /// If it is set, it returns the order in which the rows were written.

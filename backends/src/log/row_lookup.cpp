@@ -11,6 +11,9 @@
 namespace waybill::logs {
 namespace {
 
+/// An UPDATE reads the clock before it reaches the row, so one that has found the event not yet due gets this long.
+constexpr Duration kUpdateGrace = std::chrono::milliseconds{100};
+
 /// The parts of a reference that a lookup needs. They point into its text, which has one of these forms:
 /// - `SOURCE due[%%HOME] FINGERPRINT TABLE KEY…` for an event that was due when it was read;
 /// - `SOURCE delayed FINGERPRINT/DUE/WRITTEN[/FILE][%%HOME] TABLE KEY…` for a delayed one.
@@ -154,6 +157,26 @@ bool resolve_found_references(LogTable& table, RowReferences& references, std::s
   return asked.size() == found.size();
 }
 
+/// Sets RowState::is_undecided. The application may change a row until it is due, but commit much later. So a row is
+/// decided if it was due, then had no open change, and then was still wanted and due.
+void mark_undecided_rows(LogTable& table, RowReferences references, Timestamp now,
+                         std::vector<RowLookupResult>& lookups) {
+  const auto is_waiting = [&](const RowReference& one) {
+    const std::optional<RowState>& state = lookups[one.index].state;
+    return state && state->is_wanted && state->due;
+  };
+  const auto is_early = [&](const RowReference& one) { return *lookups[one.index].state->due + kUpdateGrace > now; };
+  const auto mark = [&](const RowReference& one) { return lookups[one.index].state->is_undecided = true; };
+  std::erase_if(references, [&](const RowReference& one) { return !is_waiting(one) || (is_early(one) && mark(one)); });
+  if (references.empty()) return;
+  const FoundRows settled = find_rows(table, references, table.server_traits().settled_rows_clause);
+  RowReferences missing = references;
+  (void)resolve_found_references(table, missing, {}, lookups);
+  for (const RowReference& one : missing) mark(one);  // The next look finds out what has become of it.
+  for (const RowReference& one : references)
+    if (is_waiting(one) && (is_early(one) || !settled.contains(one.key))) mark(one);
+}
+
 /// Returns the references whose rows are as they were read. A key may have been used again, as after TRUNCATE.
 RowReferences unchanged_references(LogTable& table, RowReferences references, std::string_view end = {}) {
   if (references.empty()) return references;
@@ -216,12 +239,15 @@ RowSample sample_of(const LogTable& table, std::span<const Value> values, const 
 
 // A missing row may cancel its event. So a row is reported as missing only if neither a commit that is not visible yet
 // nor row-level security can be hiding it.
-std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references) {
+std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references, Timestamp now) {
   std::vector<RowLookupResult> lookups(references.size());
-  for_each_table(tables, references, [&](LogTable& table, RowReferences missing) {
+  for_each_table(tables, references, [&](LogTable& table, const RowReferences& asked) {
     const LogTable::ServerTraits& server = table.server_traits();
+    RowReferences missing = asked;
     backends::tolerating({ErrorCode::denied}, [&] {
-      if (!resolve_found_references(table, missing, {}, lookups) || missing.empty()) return;
+      const bool is_exact = resolve_found_references(table, missing, {}, lookups);
+      mark_undecided_rows(table, asked, now, lookups);
+      if (!is_exact || missing.empty()) return;
       if (!server.await_commit_clause.empty() &&
           !resolve_found_references(table, missing, server.await_commit_clause, lookups))
         return;

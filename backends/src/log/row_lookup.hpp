@@ -47,7 +47,9 @@ struct RowSample {
 
 // The following functions throw StorageError.
 
-[[nodiscard]] std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references);
+/// `now` is the server's time, read before this call.
+[[nodiscard]] std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std::string> references,
+                                                        Timestamp now);
 /// Returns the row with the lowest key, or nullopt if there is none that the account may read.
 [[nodiscard]] std::optional<RowSample> first_row(LogTable table);
 /// Returns whether the table has a row with that key and that content.

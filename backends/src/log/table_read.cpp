@@ -3,7 +3,7 @@
 //
 // Each table is read by one sorted query, whose rows are streamed. To fill a gap, the missed rows must be told from
 // those that were sent before. If the server can do that, ReadOptions::gap_condition selects them. Otherwise the tables
-// are read twice. The first pass (is_comparing_) adds up a checksum for each range of rows, and compares it with the
+// are read twice. The first pass (Pass::comparing) adds up a checksum for each range of rows, and compares it with the
 // summary of all rows that were read, LogPosition::rows_read_summary. The second pass sends the ranges that differ.
 //
 // A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
@@ -14,10 +14,25 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
+#include "common/raw_value.hpp"
 #include "common/text_lists.hpp"
 #include "waybill/detail/threads.hpp"
 
 namespace waybill::logs {
+namespace {
+
+// Each of these takes up to 32 MiB, and only during a read.
+constexpr std::size_t kMaxLeftOutRows = std::size_t{1} << 22U;
+constexpr std::size_t kMaxTiedAggregates = 1'000'000;
+
+/// Returns whether the key is a ULID or a UUID of version 6 or 7, which sort by the time at which they were made.
+bool begins_with_time(std::string_view key) {
+  if (key.size() == 36) return key[8] == '-' && key[13] == '-' && (key[14] == '6' || key[14] == '7');
+  return key.size() == 26 && key.starts_with("01") &&
+         key.find_first_not_of("0123456789ABCDEFGHJKMNPQRSTVWXYZabcdefghjkmnpqrstvwxyz") == std::string_view::npos;
+}
+
+}  // namespace
 
 void throw_unfillable_gap(const std::string& gap, const std::string& table, const std::string& onward) {
   const std::string seek = "`waybill consume URL --store STORE --seek ";
@@ -46,7 +61,6 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
   detail::cut_word(child, '/');
   if (child != (part() ? part()->child : "")) resume_token_.clear();
   if (position_.fills_gap && read_options_.gap_condition.empty()) comparison_.emplace(position_.rows_read_summary);
-  is_comparing_ = comparison_ && !position_.rows_read_summary.empty();
 }
 
 TableRead::~TableRead() {
@@ -54,22 +68,40 @@ TableRead::~TableRead() {
   if (first_fetch_.valid() || rows_) (void)::shutdown(socket_.get(), SHUT_RDWR);
 }
 
-// Does one small piece of work: it begins a table's query, or handles one row. Returns false when all is read.
-// first_fetch_ is valid from the start of a query until its first row is taken, and rows_ is set while the query is
-// open.
+bool TableRead::leave_out(std::uint64_t fingerprint) {
+  if (left_out_fingerprints_.size() == kMaxLeftOutRows) return false;
+  left_out_fingerprints_.push_back(fingerprint);
+  return true;
+}
+
+// A read that continues after a row has checked the order before.
+bool TableRead::begin_next_pass() {
+  if (pass_ == Pass::sending) return false;
+  if (!pass_) std::ranges::sort(left_out_fingerprints_);
+  if (pass_ == Pass::comparing) position_.rows_read_summary = comparison_->without_differing_ranges();
+  if (!pass_ && comparison_ && !position_.rows_read_summary.empty())
+    pass_ = Pass::comparing;
+  else
+    pass_ = pass_ != Pass::checking_order && resume_token_.empty() ? Pass::checking_order : Pass::sending;
+  tied_aggregates_ = {};
+  table_index_ = 0;
+  return true;
+}
+
+// Does one small piece of work: it begins a pass or a table's query, or handles one row. Returns false when all is
+// read. first_fetch_ is valid from the start of a query until its first row is taken, and rows_ is set while the query
+// is open.
 bool TableRead::step(const RowConsumer& take) {
-  if (table_index_ == table_names_.size()) {
-    if (!std::exchange(is_comparing_, false)) return false;
-    position_.rows_read_summary = comparison_->without_differing_ranges();
-    table_index_ = 0;
-  }
+  if (!pass_ || table_index_ == table_names_.size()) return begin_next_pass();
   if (!first_fetch_.valid() && !rows_) {
     open_table();
     if (!first_fetch_.valid()) ++table_index_;
   } else if (!fetch()) {
     rows_.reset();
     ++table_index_;
-  } else if (is_comparing_) {
+  } else if (pass_ == Pass::checking_order) {
+    check_order_of_current_row();
+  } else if (pass_ == Pass::comparing) {
     const MappedRow row = table_->map_row(values_, std::nullopt, {});
     if (!is_below_skip_floor(row)) comparison_->add_row(row.ranked_fingerprint, table_->is_event(values_));
   } else {
@@ -91,14 +123,16 @@ void TableRead::open_table() {
   wants_all_rows_ = (position_.reads_existing_rows && !position_.fills_gap) ||
                     (is_newly_followed_table_ && (read_options_.wants_existing_rows ||
                                                   tables_.is_listed_in("own_tables", table_names_[table_index_])));
-  if (is_comparing_ ? is_newly_followed_table_ : table_names_[table_index_] < last_table) return;
+  if (pass_ == Pass::comparing ? is_newly_followed_table_ : table_names_[table_index_] < last_table) return;
   table_.emplace(tables_.at(table_names_[table_index_]));
   parameters_.clear();
   std::string sql;
-  if (is_comparing_) {
+  if (pass_ == Pass::comparing) {
     sql = table_->prepare_select_sql({});
   } else {
     order_ = table_->order();
+    if (pass_ == Pass::checking_order && !order_.depends_on_text_key) return;
+    tied_aggregates_.clear();
     if (part() && !order_.terms_hash.empty()) order_.terms_hash += '/' + part()->child;
     std::vector<std::string> conditions{"1 = 1"};
     for (const std::string& one : {table_->event_condition(), wants_all_rows_ ? "" : read_options_.gap_condition})
@@ -173,10 +207,39 @@ bool TableRead::was_read_before(RankedFingerprint row) const {
   return !comparison_->may_be_missed(row);
 }
 
+bool TableRead::is_wanted(const MappedRow& row) {
+  // A row that the log will bring is tested first, since it says nothing about the floor.
+  return !std::ranges::binary_search(left_out_fingerprints_, row.ranked_fingerprint.fingerprint) &&
+         !is_below_skip_floor(row) && !was_read_before(row.ranked_fingerprint) &&
+         !(row.created_at && *row.created_at < position_.seek_time);
+}
+
+// The rows come sorted, so those that only their keys tell apart come together: all rows, or those of one create_time.
+void TableRead::check_order_of_current_row() {
+  const MappedRow row = table_->map_row(values_, std::nullopt, {});
+  const std::span<const Value> terms = std::span(values_).last(order_.terms.size());
+  if (!is_wanted(row) || begins_with_time(backends::text_of_bytes(terms.back().value_or("")).value_or(""))) return;
+  std::string tied;
+  for (const Value& value : terms.first(terms.size() - table_->key_columns().size())) tied += encode_word(value);
+  if (std::exchange(tied_values_, tied) != tied) tied_aggregates_ = {};
+  const NewEvent& event = row.log_event.event;
+  const bool is_first = tied_aggregates_.insert(detail::fnv1a(event.aggregate_type + '\0' + event.aggregate_id)).second;
+  if (is_first && tied_aggregates_.size() <= kMaxTiedAggregates) return;
+  const std::string seen =
+      is_first ? " has too many rows to check whether some belong to one aggregate"
+               : " has several rows of the aggregate " + event.aggregate_type + '/' + event.aggregate_id;
+  const std::string skip = position_.reads_existing_rows && !position_.fills_gap && position_.skip_floors.empty()
+                               ? "add existing=skip"
+                               : "run `waybill consume URL --store STORE --seek end`";
+  throw StorageError(ErrorCode::schema,
+                     "table " + table_->facts().name + seen + ", and nothing tells in which order they were written. " +
+                         "Add order=COLUMN to the source's URL, or order=" + table_->key_columns().back() +
+                         " if the order of the keys will do; to go on without the table's rows, " + skip);
+}
+
 void TableRead::emit_current_row(const RowConsumer& take) {
   MappedRow row = table_->map_row(values_, std::nullopt, position_.key_generation);
-  if (is_below_skip_floor(row) || was_read_before(row.ranked_fingerprint)) return;
-  if (row.created_at && *row.created_at < position_.seek_time) return;
+  if (!is_wanted(row)) return;
   resume_token_ = encode_word(table_names_[table_index_]) + ' ' + order_.terms_hash;
   for (const Value& value : std::span(values_).last(order_.terms.size())) resume_token_ += ' ' + encode_word(value);
   ++emitted_row_count_;

@@ -3,6 +3,7 @@
 // first start or when a table joins, and after a gap in the log the rows that may have been missed.
 
 #include <future>
+#include <unordered_set>
 
 #include "common/file_descriptor.hpp"
 #include "log/log_tables.hpp"
@@ -22,6 +23,9 @@ namespace waybill::logs {
 ///
 /// To fill a gap without a server-side condition, the tables are read twice: first to compare them with the summary in
 /// LogPosition::rows_read_summary, and then to pass on the rows of the ranges that differ.
+///
+/// If only the key would order the rows of a table, one more pass comes before the first row is passed on. It throws
+/// `schema` if it finds two rows of one aggregate whose order is not known.
 class TableRead {
  public:
   /// A connection that has begun its transaction, and its socket.
@@ -50,6 +54,8 @@ class TableRead {
   TableRead(const TableRead&) = delete;
   TableRead& operator=(const TableRead&) = delete;
 
+  /// Names a row that is not to be passed on. Call it before step(). Returns false if there are too many.
+  [[nodiscard]] bool leave_out(std::uint64_t fingerprint);
   /// Begins a query, or fetches one row and passes it on if it is wanted. Returns false at the end.
   bool step(const RowConsumer& take);
   [[nodiscard]] bool is_concurrent_with_log() const noexcept { return read_options_.is_concurrent_with_log; }
@@ -65,7 +71,12 @@ class TableRead {
   [[nodiscard]] std::string order_warning() const { return emitted_row_count_ > 1 ? order_.order_warning : ""; }
 
  private:
+  enum class Pass { comparing, checking_order, sending };
+
+  [[nodiscard]] bool begin_next_pass();
   void open_table();
+  [[nodiscard]] bool is_wanted(const MappedRow& row);
+  void check_order_of_current_row();
   [[nodiscard]] bool is_below_skip_floor(const MappedRow& row);
   [[nodiscard]] bool was_read_before(RankedFingerprint row) const;
   [[nodiscard]] std::string resume_condition(std::string_view words);
@@ -79,8 +90,11 @@ class TableRead {
   const ReadOptions read_options_;
   std::vector<std::string> table_names_;
   std::optional<ReadRowsSummary::Comparison> comparison_;
-  bool is_comparing_{false};    ///< This is the first of the two reads, which only fills comparison_.
-  std::size_t table_index_{0};  ///< The index of the current table in table_names_.
+  std::optional<Pass> pass_;
+  std::vector<std::uint64_t> left_out_fingerprints_;  ///< They are sorted at the first step.
+  std::string tied_values_;  ///< While the order is checked: the values that the last row has before its key.
+  std::unordered_set<std::uint64_t> tied_aggregates_;  ///< The hashes of the aggregates of the rows with those values.
+  std::size_t table_index_{0};                         ///< The index of the current table in table_names_.
   std::optional<LogTable> table_;
   bool is_newly_followed_table_{false};  ///< The current table is in LogPosition::unread_tables.
   bool wants_all_rows_{false};           ///< All rows of the current table are wanted, not only those of a gap.

@@ -113,6 +113,9 @@ struct RowState {
   /// The row is not in the table. If it is still wanted, it has gone without a DELETE, as with its partition, and `due`
   /// is the time that it had when it was read.
   bool is_gone{false};
+  /// The application may still cancel or move the event: it is not due by the database's clock, or an open transaction
+  /// holds its row.
+  bool is_undecided{false};
 };
 
 /// The connections of one reader. Thread-compatible. Throws StorageError, after which it is only good for destruction.

@@ -152,6 +152,7 @@ std::size_t StoreServices::sample_overdue(Removal removal, Timestamp before, std
 }
 
 void StoreServices::append_dead(std::span<const NewEvent>, std::span<const std::string>) { refuse_consuming(); }
+void StoreServices::replace_dead(std::span<const NewEvent>) { refuse_consuming(); }
 bool StoreServices::is_consumed(std::string_view, std::string_view) { refuse_consuming(); }
 void StoreServices::mark_consumed(std::string_view, std::span<const std::string>) { refuse_consuming(); }
 

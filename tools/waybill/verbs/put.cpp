@@ -91,7 +91,7 @@ Blocking blocking_of(const PutOptions& options, IEventRepository& store) {
   if (options.stop_on_error && options.skip_errors)
     throw ConfigError("--stop-on-error and --skip-errors can't be used together");
   if (options.stop_on_error) return Blocking::all;
-  const bool blocks = !options.skip_errors && dead_event_blocks(read_rules(store), store.store_traits());
+  const bool blocks = !options.skip_errors && detail::dead_event_blocks(read_rules(store), store.store_traits());
   return blocks ? Blocking::aggregate : Blocking::none;
 }
 

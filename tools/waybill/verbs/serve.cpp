@@ -19,6 +19,7 @@
 #include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "waybill/detail/background_maintenance.hpp"
+#include "waybill/detail/ordered_append.hpp"
 #include "waybill/detail/route_history.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 
@@ -154,7 +155,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   // This logs where the flags and the rules differ.
   (void)retention_by(rules, arguments.maintenance.retention, arguments.rules_set_by_flags, session.log());
   Appender appender{std::move(appending),
-                    {.limits = traits.limits, .refusal_blocks = dead_event_blocks(rules, traits)}};
+                    {.limits = traits.limits, .refusal_blocks = detail::dead_event_blocks(rules, traits)}};
   server::StorePool stores{open};
   const Url url = session.store_url();
   server::StoreFigures figures(open, store_file(url), session.log(), server::StoreFigures::Memory::store,

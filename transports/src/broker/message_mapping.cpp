@@ -196,6 +196,14 @@ MessageMapping::~MessageMapping() = default;
 bool MessageMapping::takes_any() const noexcept { return rules_->takes_any; }
 
 NewEvent MessageMapping::event_of(const Message& message, std::string_view spare_number) const {
+  NewEvent event = partial_event_of(message, spare_number);
+  for (std::size_t at = 0; at < kMappedColumns.size(); ++at)
+    if (const std::string option{kMappedColumns[at].option}; (event.*kMappedColumns[at].column).empty())
+      throw InvalidEvent(option, option + "=" + rules_->templates[at].text() + ": the message has no such value");
+  return event;
+}
+
+NewEvent MessageMapping::partial_event_of(const Message& message, std::string_view spare_number) const {
   const Rules& rules = *rules_;
   std::optional<Message> routed;
   if (rules.accepts_debezium) routed = without_json_converter_quoting(message);
@@ -214,8 +222,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
     // falls back to a stand-in.
     if (value.empty() &&
         (rules.is_template_from_url[at] || ((rules.accepts_debezium || rules.accepts_minimal) && is_number)))
-      throw InvalidEvent(std::string{mapped.option}, std::string{mapped.option} + "=" + rules.templates[at].text() +
-                                                         ": the message has no such value");
+      continue;
     if (value.empty()) value = is_number ? spare_number : "message";
     // Debezium's router names its topics `outbox.event.AGGREGATE_TYPE`, of which only the last part is of use.
     if (rules.accepts_debezium && !rules.is_template_from_url[at] && value == plain.topic &&

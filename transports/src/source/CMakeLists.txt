@@ -26,6 +26,7 @@ waybill_library(sources SOURCES
   log_source.cpp
   message_reader.cpp
   message_sink.cpp
+  refusal_sink.cpp
   reread.cpp
   row_event_number_assigner.cpp
   row_sink.cpp

@@ -3,8 +3,8 @@
 //
 // An event finds its row by a "reference", a text that it keeps in a header (row_header()). The references of this
 // source's delayed events begin with `reference_prefix_`. An event's due time is its `next_retry_time`. Each poll
-// compares the events that are about to be due, and one page of the others. While the table can't be queried,
-// postpone_imminent() keeps delaying the imminent ones, so that none goes out that may have been cancelled.
+// compares the events that are about to be due, and one page of the others. The imminent ones are held until their rows
+// are decided. They are then no longer at the front of the backlog, so their ids are remembered.
 
 #include "source/delayed_events.hpp"
 
@@ -15,6 +15,7 @@
 #include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/lifecycle.hpp"
 
 namespace waybill::input {
 namespace {
@@ -22,7 +23,7 @@ namespace {
 constexpr std::size_t kPendingEventsPerPage = 250;
 constexpr std::size_t kMaxImminentEvents = 1000;
 constexpr Duration kImminentDueWindow = std::chrono::seconds{2};
-/// postpone_imminent() postpones an event by this time, which is longer than the pause between two tries to connect.
+/// An event is held for this time, which is longer than the pause between two tries to connect.
 constexpr Duration kPostponeDuration = std::chrono::seconds{45};
 
 /// Returns the words of a reference that name the row: its table and its key.
@@ -31,8 +32,15 @@ std::string table_and_key_of_reference(std::string_view reference) {
   return std::string(reference);
 }
 
+/// Returns until when an event is held whose row is due at `due`. One with a short delay holds back its aggregate, and
+/// would no longer do so if it looked scheduled (is_scheduled()). It is held less while that leaves time for a look.
+Timestamp end_of_hold(Timestamp created, Timestamp due, Timestamp now) {
+  const Timestamp unscheduled = created + kShortestSchedule;
+  return unscheduled > std::max(due, now) + kImminentDueWindow / 2 ? unscheduled : now + kPostponeDuration;
+}
+
 /// Returns the due time of an event whose row is gone. The stored time is the latest known, unless it looks like one
-/// that postpone_imminent() has set. The time that the row had when it was read is then used, if it is earlier.
+/// that a hold has set. The time that the row had when it was read is then used, if it is earlier.
 Timestamp due_time_of_deleted_row(const Event& event, Timestamp stored, Timestamp as_read) {
   const Duration ahead = stored - event.update_time;
   const bool is_held = ahead > kPostponeDuration / 2 && ahead < kPostponeDuration + kImminentDueWindow;
@@ -50,11 +58,29 @@ void DelayedEventSyncer::reload_delayed_flag() {
   has_seen_delayed_events_ = has_seen_delayed_events_ || !read_source_place(store_, metadata_name_).checkpoint.empty();
 }
 
-void DelayedEventSyncer::note_if_any_delayed(std::span<const LogEvent> rows) {
+void DelayedEventSyncer::prepare_new_rows(std::span<LogEvent> rows, const LookUpRowStates& look_up) {
   const auto is_delayed = [&](const LogEvent& row) { return row.reference.starts_with(reference_prefix_); };
-  if (has_seen_delayed_events_ || std::none_of(rows.begin(), rows.end(), is_delayed)) return;
-  write_source_place(store_, metadata_name_, {"yes"});
-  has_seen_delayed_events_ = true;
+  if (std::none_of(rows.begin(), rows.end(), is_delayed)) return;
+  if (!has_seen_delayed_events_) write_source_place(store_, metadata_name_, {"yes"});
+  has_seen_delayed_events_ = has_unstored_rows_ = true;
+  const Timestamp now = store_.now();
+  std::vector<NewEvent*> imminent;
+  std::vector<std::string> references;
+  for (LogEvent& row : rows)
+    if (is_delayed(row) && row.flaw.empty() && row.event.next_retry_time &&
+        *row.event.next_retry_time < now + kImminentDueWindow)
+      imminent.push_back(&row.event), references.push_back(row.reference);
+  if (imminent.empty()) return;
+  const std::vector<std::optional<RowState>> states = look_up(references);
+  for (std::size_t at = 0; at < imminent.size(); ++at) {
+    if (!states[at] || (states[at]->is_wanted && !states[at]->is_undecided)) continue;
+    if (!new_held_events_after_) {
+      const Events newest = store_.query({}, {.limit = 1, .newest_first = true, .after_id = {}, .payloads = false});
+      new_held_events_after_ = newest.empty() ? 0 : newest.front().id;
+    }
+    NewEvent& event = *imminent[at];
+    event.next_retry_time = end_of_hold(event.create_time.value_or(now), *event.next_retry_time, now);
+  }
 }
 
 bool DelayedEventSyncer::start_poll_if_due() {
@@ -64,7 +90,9 @@ bool DelayedEventSyncer::start_poll_if_due() {
 }
 
 void DelayedEventSyncer::sync_with_rows(const LookUpRowStates& look_up) {
-  if (!has_seen_delayed_events_ || (has_synced_since_postponing_ && !start_poll_if_due())) return;
+  if (!has_seen_delayed_events_) return;
+  release_held_events(look_up);
+  if (has_synced_since_postponing_ && !start_poll_if_due()) return;
   const Timestamp now = store_.now();
   // The first poll, and the first after an outage, covers all events that may have been postponed.
   if (!has_synced_since_postponing_)
@@ -78,6 +106,34 @@ void DelayedEventSyncer::sync_with_rows(const LookUpRowStates& look_up) {
     return *one.next_retry_time < now + kImminentDueWindow && imminent.size() < kMaxImminentEvents;
   });
   apply_row_changes(others, look_up);
+}
+
+// Compares the held events whose time has come with their rows. That is done more often than a poll, since they are
+// late from then on.
+void DelayedEventSyncer::release_held_events(const LookUpRowStates& look_up) {
+  if (steady_time() - released_at_ < kPollInterval / 8) return;
+  released_at_ = steady_time();
+  for (std::optional<std::int64_t> after = new_held_events_after_; after;) {
+    const Events page = filter_delayed_due_before(next_pending_page(after), store_.now() + 2 * kPostponeDuration);
+    apply_row_changes(page, look_up);
+  }
+  if (!has_unstored_rows_) new_held_events_after_.reset();
+  if (held_events_.empty()) return;
+  const Timestamp now = store_.now();
+  std::vector<std::int64_t> due;
+  for (const auto& [id, time] : held_events_)
+    if (time <= now) due.push_back(id);
+  for (std::span rest(due); !rest.empty();) {
+    const auto part = rest.first(std::min(kPendingEventsPerPage, rest.size()));
+    EventFilter filter;
+    filter.ids.emplace(part.begin(), part.end());
+    const Events events = filter_delayed_due_before(
+        store_.query(filter, {.limit = part.size(), .after_id = {}, .payloads = false}), Timestamp::max());
+    for (const std::int64_t id : part)
+      if (std::ranges::find(events, id, &Event::id) == events.end()) held_events_.erase(id);
+    apply_row_changes(events, look_up);
+    rest = rest.subspan(part.size());
+  }
 }
 
 // Compares the events of rows whose deletion the log has shown. An event nearly always has the number that its row
@@ -148,8 +204,9 @@ void DelayedEventSyncer::for_all_due_before(Timestamp until, const std::function
   while (after);
 }
 
-/// Looks up the events' rows. It cancels the events whose rows are no longer wanted, and gives the others their rows'
-/// due times. The changes are grouped by the new time, with nullopt for a cancellation.
+/// Looks up the events' rows. It cancels the events whose rows are no longer wanted, holds those that are imminent and
+/// undecided, and gives the others their rows' due times. The changes are grouped by the new time, with nullopt for a
+/// cancellation.
 void DelayedEventSyncer::apply_row_changes(const Events& events, const LookUpRowStates& look_up) {
   if (events.empty()) return;
   std::vector<std::string> references;
@@ -158,6 +215,7 @@ void DelayedEventSyncer::apply_row_changes(const Events& events, const LookUpRow
   const Timestamp now = store_.now();
   std::map<std::optional<Timestamp>, std::vector<const Event*>> changes;
   for (std::size_t at = 0; at < events.size(); ++at) {
+    held_events_.erase(events[at].id);
     if (!states[at]) continue;
     const Timestamp stored = *events[at].next_retry_time;
     const Timestamp wanted = states[at]->due.value_or(now);
@@ -165,10 +223,20 @@ void DelayedEventSyncer::apply_row_changes(const Events& events, const LookUpRow
         std::max(states[at]->is_gone ? due_time_of_deleted_row(events[at], stored, wanted) : wanted, now);
     if (!states[at]->is_wanted)
       changes[std::nullopt].push_back(&events[at]);
-    else if (due != std::max(stored, now))
-      changes[due].push_back(&events[at]);
+    else if (const Timestamp time = held_until(events[at], *states[at], now).value_or(due);
+             time != std::max(stored, now))
+      changes[time].push_back(&events[at]);
   }
   for (const auto& [due, some] : changes) reschedule_or_cancel(some, due);
+}
+
+/// Returns the due time that the store is to have, if the event must be held, and remembers it as held.
+std::optional<Timestamp> DelayedEventSyncer::held_until(const Event& event, const RowState& row, Timestamp now) {
+  if (!row.is_undecided || !row.due || *row.due >= now + kImminentDueWindow) return std::nullopt;
+  // A row that an open transaction holds for long is not asked for at each turn.
+  held_events_[event.id] = now - *row.due > kPollInterval ? now + kPollInterval : *row.due;
+  const bool lasts = *event.next_retry_time > now + kPostponeDuration / 2;
+  return lasts ? *event.next_retry_time : end_of_hold(event.create_time, *row.due, now);
 }
 
 /// Sets the events' due time, or cancels them if `due` is nullopt.

@@ -70,6 +70,7 @@ std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
 
 std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
   const ScopedFlag receiving(is_receiving_);
+  delayed_event_syncer_->note_rows_stored();
   if (delayed_event_syncer_->has_seen_delayed_events()) wait = std::min(wait, DelayedEventSyncer::kPollInterval / 4);
   const std::size_t room = wait_for_room(wait);
   // The source counts as behind until the next batch shows otherwise, since the log may have grown meanwhile.
@@ -103,18 +104,20 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
 /// Notes what the batch reports and where it ends, and returns its rows for the caller to store. A batch without rows
 /// is acknowledged here, so that the position still advances.
 std::vector<LogEvent> LogConsumer::accept_batch(LogBatch batch) {
-  // If this fails, the reader is gone and the batch is read again.
+  // If a look-up fails, the reader is gone and the batch is read again.
   if (!batch.deleted.empty())
     sink().retry_store_call([&] {
       delayed_event_syncer_->sync_deleted_rows(batch.deleted, std::bind_front(&LogConsumer::look_up_row_states, this));
     });
+  sink().retry_store_call([&] {
+    delayed_event_syncer_->prepare_new_rows(batch.events, std::bind_front(&LogConsumer::look_up_row_states, this));
+  });
   has_caught_up_ = batch.has_caught_up;
   trouble_ = std::move(batch.trouble);
   warning_without_reconnect_ = std::move(batch.obstacle);
   lag_ = batch.lag;
   for (const std::string& warning : batch.warnings) context().log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
-  sink().retry_store_call([&] { delayed_event_syncer_->note_if_any_delayed(batch.events); });
   before_storing_rows(batch.events);
   // The end of the backlog is saved at once. Otherwise relays that each run for less than the pause between two saves
   // would all repeat the same backlog.

@@ -5,7 +5,6 @@
 
 #include "waybill/detail/long_texts.hpp"
 #include "waybill/detail/wording.hpp"
-#include "waybill/new_event.hpp"
 
 namespace waybill::input {
 
@@ -26,19 +25,14 @@ brokers::Message message_of_row(LogEvent row) {
   return {.headers = std::move(texts.fields), .body = std::move(texts.payload), .position = std::move(texts.place)};
 }
 
-void assign_aggregate_of_row(NewEvent& dead, const brokers::Message& message) {
-  const NewEvent row = to_log_event({message.headers}).event;
-  if (find_violation(new_event(dead.event_no, {row.aggregate_type, row.aggregate_id}, dead.event_type, "0"), {}))
-    return;
-  dead.aggregate_type = row.aggregate_type;
-  dead.aggregate_id = row.aggregate_id;
-}
-
 MessageContent read_row(const brokers::Message& message, std::string_view /*spare_number*/, const Limits& limits) {
   LogEvent row = to_log_event({message.headers, message.body});
   PreparedRow prepared = prepare_event(row, limits);
-  MessageContent content{.refusal_reason = std::move(prepared.refusal_reason)};
-  if (prepared.event) content.events.push_back({*std::move(prepared.event)});
+  MessageContent content;
+  if (prepared.event)
+    content.events.push_back({*std::move(prepared.event)});
+  else
+    content.refusals.push_back(refusal_of(row.event, std::move(prepared.refusal_reason)));
   return content;
 }
 

@@ -16,9 +16,6 @@ struct PreparedRow {
 [[nodiscard]] PreparedRow prepare_event(LogEvent& row, const Limits& limits);
 /// The message has the row's fields as headers, and its payload as the body.
 [[nodiscard]] brokers::Message message_of_row(LogEvent row);
-/// Puts the dead event for such a message into the row's own aggregate, if that is valid. The aggregate's later events
-/// then wait behind it.
-void assign_aggregate_of_row(NewEvent& dead, const brokers::Message& message);
 /// Returns how the failure reason ends for a row of this source that is dead only because it was too large. The
 /// reason is stored, and other releases read it, so these words must never change.
 [[nodiscard]] inline std::string oversized_reason_suffix(const std::string& source) {

@@ -3,6 +3,7 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "waybill/detail/checked_event.hpp"
@@ -24,9 +25,24 @@ struct MessageEvent {
   PathDependentFields path_dependent_fields{PathDependentFields::none};
 };
 
+/// An aggregate's type and id.
+using AggregateName = std::pair<std::string, std::string>;
+
+/// A message, or a record in one, that gives no event.
+struct Refusal {
+  std::string reason{};
+  AggregateName aggregate{};     ///< A part that can't be made out is empty.
+  std::size_t events_before{0};  ///< Its place among the events.
+
+  [[nodiscard]] bool has_aggregate() const noexcept { return !aggregate.first.empty() && !aggregate.second.empty(); }
+};
+
+/// Takes from `event` the aggregate, as far as a store would accept it.
+[[nodiscard]] Refusal refusal_of(const NewEvent& event, std::string reason, std::size_t events_before = 0);
+
 struct MessageContent {
   std::vector<MessageEvent> events{};  ///< All of them are within the limits.
-  std::string refusal_reason{};        ///< It says why the first part that gives no event is refused, or is empty.
+  std::vector<Refusal> refusals{};     ///< They are in the order of the message.
 };
 
 /// Reads messages as a source's URL says. It is immutable and thread-safe.

@@ -2,11 +2,10 @@
 // event is stored as a dead event, so that it neither stops the source nor gets lost. With an inbox, new events go to a
 // callback instead, and the store only records their numbers.
 //
-// A batch is stored in three steps. add_message() parses each message into events, and adds an entry to
-// `refusal_reasons_` that says why the message is refused, or is empty; so the size of `refusal_reasons_` is the number
-// of messages so far. write_events() appends the events, and adds the store's own refusals. store_refused_as_dead()
-// then stores the refused messages, and advances `stored_messages_`, the number of messages that may be acknowledged.
-// row_sink.cpp has the part for the rows of a database's log.
+// add_content() collects the events of a batch's messages, and the refusals between them. write_events() appends the
+// events in order, and adds the store's own refusals. Before each append, store_refusals_before() stores the refusals
+// up to there as dead events, and advances `stored_messages_`, the number of messages that may be acknowledged.
+// refusal_sink.cpp has the part for refusals, and row_sink.cpp that for the rows of a database's log.
 
 #include "source/message_sink.hpp"
 
@@ -15,12 +14,13 @@
 #include <utility>
 
 #include "source/log_rows.hpp"
-#include "source/unreadable.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/store_requests.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/fitted.hpp"
+#include "waybill/forwarding_repository.hpp"
 #include "waybill/origin.hpp"
 
 namespace waybill::input {
@@ -31,6 +31,31 @@ namespace {
 std::string inbox_key(const NewEvent& event) {
   return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
 }
+
+/// Answers append() as its store would, but only collects the new events. They have passed the decorators by then, and
+/// so have their final numbers.
+class CollectingRepository final : public ForwardingRepository {
+ public:
+  CollectingRepository(std::unique_ptr<IEventRepository> store, std::vector<NewEvent>* const& collected)
+      : ForwardingRepository(std::move(store)), collected_(collected) {}
+
+  std::vector<AppendResult> append(std::span<const NewEvent> events) override {
+    if (collected_ == nullptr) return inner_->append(events);
+    std::vector<AppendResult> results;
+    for (const NewEvent& event : events) {
+      std::optional<Event> stored = inner_->find(event.event_no);
+      if (const auto earlier = std::ranges::find(*collected_, event.event_no, &NewEvent::event_no);
+          earlier != collected_->end())
+        static_cast<EventContent&>(stored.emplace()) = *earlier;
+      results.push_back(stored ? repetition_of(*stored, event) : AppendResult{});
+      if (!stored) collected_->push_back(event);
+    }
+    return results;
+  }
+
+ private:
+  std::vector<NewEvent>* const& collected_;  ///< While it is null, events are appended as usual.
+};
 
 }  // namespace
 
@@ -46,7 +71,7 @@ MessageSink::MessageSink(const SourceDescriptor& kind, const BrokerSourceOptions
       run_id_(detail::random_hex(24)) {
   if (!is_durable() && (!kind.position_waits_for_delivery || !options.inbox.empty()))
     throw ConfigError("a source needs a store that lasts, such as sqlite:FILE");
-  store_ = receiving(std::move(store_));
+  store_ = receiving(std::make_unique<CollectingRepository>(std::move(store_), replacements_));
   if (context.wrap_store) store_ = context.wrap_store(std::move(store_));
 }
 
@@ -59,80 +84,123 @@ std::size_t MessageSink::remaining_event_capacity(std::size_t payload_bytes) con
 
 void MessageSink::store(std::span<const brokers::Message> messages) {
   begin_batch([messages](std::size_t at) { return messages[at]; });
-  for (const brokers::Message& message : messages) add_message(message, fallback_event_number(refusal_reasons_.size()));
+  for (const brokers::Message& message : messages)
+    add_content(descriptor_.read_message(message, fallback_event_number(message_count_), limits_));
+  name_aggregates_by_keys(messages);
   store_batch();
 }
 
-void MessageSink::store_batch() {
-  // The store may fill up before all events are in, and then the messages before them can be acknowledged.
-  write_events([this](std::size_t written) { store_refused_as_dead(message_index_of_event_[written]); });
-  store_refused_as_dead(refusal_reasons_.size());
+/// `may_pass` is for events that will not be sent, and so need not wait for anything.
+void MessageSink::store_batch(bool may_pass) {
+  if (!may_pass) plan_transactions();
+  write_events(0, events().size());
+  store_refusals_before(events().size());
 }
 
-/// Stores the events of a message that is kept as dead under `number`. Returns why it is still refused, or "".
-std::string MessageSink::reread_dead_message(const brokers::Message& message, const std::string& number) {
+std::string MessageSink::reread_dead_message(const brokers::Message& message, const Event& dead,
+                                             std::vector<NewEvent>& replacements) {
   begin_batch({});
   // The fallback number reuses the hash at the end of the dead event's number, so it is the same at each try.
-  add_message(message, "read" + number.substr(std::min(number.find('~'), number.size())));
+  const std::string& number = dead.event_no;
+  add_content(
+      descriptor_.read_message(message, "read" + number.substr(std::min(number.find('~'), number.size())), limits_));
+  if (!refusals_.empty()) return refusals_.front().reason;
+  for (const NewEvent& event : events())
+    if (sets_followers_aside() &&
+        has_unreadable_before(AggregateName{event.aggregate_type, event.aggregate_id}, dead.id))
+      return kBehindUnreadable;
   if (descriptor_.receive_rows != nullptr)
     row_origins_.assign(events().size(), {RowEventNumberAssigner::kUnknownTableEpoch});
-  write_events({});
-  return refusal_reasons_.front();
+  replacements_ = undecorated_store_.store_traits().has_existing_table ? nullptr : &replacements;
+  write_events(0, events().size());
+  return refusals_.empty() ? "" : refusals_.front().reason;
 }
 
 void MessageSink::begin_batch(std::function<brokers::Message(std::size_t)> message_at) {
   message_at_ = std::move(message_at);
-  messages_in_earlier_batches_ += refusal_reasons_.size();
-  refusal_reasons_.clear();
+  messages_in_earlier_batches_ += std::exchange(message_count_, 0);
+  replacements_ = nullptr;
+  refusals_.clear();
   batch_.clear();
   message_index_of_event_.clear();
   path_dependent_fields_.clear();
+  ends_transaction_.clear();
+  first_blocked_event_.clear();
   row_origins_.clear();
-  stored_messages_ = 0;
+  blocks_followers_ = false;
+  stored_messages_ = stored_refusals_ = 0;
 }
 
 std::string MessageSink::fallback_event_number(std::size_t message) const {
   return run_id_ + '-' + std::to_string(messages_in_earlier_batches_ + message + 1);
 }
 
-void MessageSink::add_message(const brokers::Message& message, const std::string& fallback_event_number) {
-  MessageContent content = descriptor_.read_message(message, fallback_event_number, limits_);
+void MessageSink::add_content(MessageContent content) {
+  for (Refusal& refusal : content.refusals) {
+    refusal.events_before += events().size();
+    refusals_.push_back({std::move(refusal), message_count_});
+  }
   for (MessageEvent& one : content.events) add_event(std::move(one.event), one.path_dependent_fields);
-  refusal_reasons_.push_back(std::move(content.refusal_reason));
+  ++message_count_;
 }
 
-/// The event belongs to the current message, whose entry the caller adds to refusal_reasons_ afterwards.
+/// The event belongs to the current message, which the caller counts afterwards.
 void MessageSink::add_event(detail::CheckedEvent&& event, PathDependentFields path_dependent_fields) {
   batch_.add(std::move(event));
-  message_index_of_event_.push_back(refusal_reasons_.size());
+  message_index_of_event_.push_back(message_count_);
   path_dependent_fields_.push_back(path_dependent_fields);
+  ends_transaction_.push_back(false);
 }
 
-void MessageSink::write_events(std::function<void(std::size_t)> on_progress) {
-  if (events().empty()) return;
-  if (!options_.inbox.empty()) return pass_unseen_to_inbox_callback();
+/// Writes these events of the batch, as many at once as the refusals between them allow. If the store refuses some as
+/// invalid or for lack of room, each half is written separately, until a part fits or the event at fault is alone.
+void MessageSink::write_events(std::size_t first, std::size_t end) {
   const detail::CheckedBatch::Proof proof(batch_);
-  const auto write = [this](std::size_t first, std::size_t count) { append_events(first, count); };
-  write_splitting_on_refusal({events(), write, std::move(on_progress)}, 0, events().size());
+  for (std::size_t next = first + 1; first < end; first = next++) {
+    if (is_blocked(first)) {
+      refuse_event(first, kBehindUnreadable);
+      continue;
+    }
+    while (next < end && !ends_transaction_[next - 1] && !is_blocked(next)) ++next;
+    // The store may fill up before all events are in, and then the messages before them can be acknowledged.
+    if (message_at_) store_refusals_before(first);
+    if (!options_.inbox.empty()) {
+      pass_unseen_to_inbox_callback(first, next);
+    } else if (!try_write(events().subspan(first, next - first), [&] { append_events(first, next - first); })) {
+      write_events(first, (first + next) / 2);
+      write_events((first + next) / 2, next);
+    }
+  }
+}
+
+/// Returns false if there are several events, and a smaller part of them may be accepted.
+bool MessageSink::try_write(std::span<const NewEvent> some, const std::function<void()>& write) try {
+  retry_store_call(write, some.size() == 1);
+  return true;
+} catch (const StorageError& error) {
+  if (some.size() == 1 && error.code() == ErrorCode::full)
+    refused_bytes_ = some[0].event_payload.size() + some[0].event_headers.value_or("").size();
+  if (some.size() == 1 || (error.code() != ErrorCode::invalid && error.code() != ErrorCode::full)) throw;
+  return false;
 }
 
 /// Appends a range of the batch's events, and counts the results. A conflict with a stored event, or an invalid event
-/// that is alone in the range, becomes its message's refusal.
+/// that is alone in the range, becomes a refusal.
 void MessageSink::append_events(std::size_t first, std::size_t count) {
   std::vector<AppendResult> results;
   try {
     results = may_change_event_numbers() ? append_rows(first, count) : store_->append(events().subspan(first, count));
   } catch (const StorageError& error) {
     if (count > 1 || error.code() != ErrorCode::invalid) throw;
-    refusal_reasons_[message_index_of_event_[first]] = error.what();
+    refuse_event(first, error.what());
   }
   for (const AppendResult& result : results) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
     // A log's row that is read again may have had its time moved since, which DelayedEventSyncer follows.
     const bool is_moved_row = !row_origins_.empty() && result.difference == "next_retry_time";
     if (result.status == AppendStatus::conflict && !is_moved_row && !differs_only_by_path(first))
-      refusal_reasons_[message_index_of_event_[first]] =
-          result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
+      refuse_event(first, result.difference + " differs from the event that is stored as " +
+                              shown_number(events()[first].event_no));
     else
       ++(result.status == AppendStatus::inserted ? counts_.taken : counts_.repeated);
     ++first;
@@ -159,10 +227,10 @@ bool MessageSink::differs_only_by_path(std::size_t at) {
 
 /// Passes the events that the inbox has not seen to `on_new`, and then records them in the inbox. The callback runs
 /// outside a transaction, because it may be slow or write to the same store.
-void MessageSink::pass_unseen_to_inbox_callback() {
+void MessageSink::pass_unseen_to_inbox_callback(std::size_t first, std::size_t end) {
   std::set<std::string> new_numbers;
   std::vector<Event> passed;
-  for (std::size_t at = 0; at < events().size(); ++at) {
+  for (std::size_t at = first; at < end; ++at) {
     const NewEvent& event = events()[at];
     std::vector<std::string> keys;
     bool seen = false;
@@ -183,65 +251,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
   const std::vector<std::string> numbers(new_numbers.begin(), new_numbers.end());
   if (!numbers.empty()) retry_store_call([&] { undecorated_store_.services().mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
-  counts_.repeated += events().size() - numbers.size();
-}
-
-std::vector<NewEvent> MessageSink::dead_events_for(const brokers::Message& message, std::size_t at) const {
-  const std::string identity =
-      message.position.empty() ? fallback_event_number(at) : message.topic + ' ' + message.position;
-  std::vector<NewEvent> parts = dead_events_holding_message(message, source(), identity, limits_);
-  // An unreadable row of a log joins its own aggregate, so that the later events wait behind it. That is not done for a
-  // row that the store itself has refused (the batch then has events), because it is stored after the later ones.
-  if (descriptor_.receive_rows != nullptr && events().empty()) assign_aggregate_of_row(parts.front(), message);
-  return parts;
-}
-
-/// Stores the refused messages from `stored_messages_` up to `end` as dead events. The events of those messages must be
-/// stored already. A large message takes several dead events, so `message_of` has the message's index for each, and
-/// `end` after them. `stored_messages_` thus never passes a message of which a part is missing.
-void MessageSink::store_refused_as_dead(std::size_t end) {
-  std::vector<NewEvent> dead;
-  std::vector<std::string> reasons;
-  std::vector<std::size_t> message_of;
-  std::size_t refused = 0;
-  for (std::size_t at = stored_messages_; at < end; ++at) {
-    if (refusal_reasons_[at].empty()) continue;
-    for (NewEvent& part : dead_events_for(message_at_(at), at)) dead.push_back(std::move(part));
-    reasons.resize(dead.size(), refusal_reasons_[at]);
-    message_of.resize(dead.size(), at);
-    ++refused;
-  }
-  message_of.push_back(end);
-  stored_messages_ = message_of.front();
-  if (dead.empty()) return;
-  const std::string fate = is_durable() ? " kept as dead; " + dead[0].event_no : " gave no event";
-  log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + descriptor_.unreadable_message_hint);
-  const auto write = [&](std::size_t first, std::size_t count) {
-    if (is_durable())
-      undecorated_store_.services().append_dead(std::span(dead).subspan(first, count),
-                                                std::span(reasons).subspan(first, count));
-    else
-      store_blocking_placeholders(std::span(dead).subspan(first, count));
-    stored_messages_ = message_of[first + count];
-  };
-  write_splitting_on_refusal({dead, write}, 0, dead.size());
-  counts_.dead += refused;
-}
-
-/// Writes the events. If the store refuses them as invalid or for lack of room, each half is written separately, until
-/// a part fits or the event at fault is alone.
-void MessageSink::write_splitting_on_refusal(const RangeWriter& writer, std::size_t first, std::size_t count) {
-  try {
-    retry_store_call([&] { writer.write(first, count); }, count == 1);
-  } catch (const StorageError& error) {
-    const NewEvent& event = writer.events[first];
-    if (count == 1 && error.code() == ErrorCode::full)
-      refused_bytes_ = event.event_payload.size() + event.event_headers.value_or("").size();
-    if (count == 1 || (error.code() != ErrorCode::invalid && error.code() != ErrorCode::full)) throw;
-    write_splitting_on_refusal(writer, first, count / 2);
-    if (writer.on_progress) writer.on_progress(first + count / 2);
-    write_splitting_on_refusal(writer, first + count / 2, count - count / 2);
-  }
+  counts_.repeated += end - first - numbers.size();
 }
 
 /// Repeats the call after each error that waiting can cure, until `wait_for_store_` gives up. Without `waits_for_room`,

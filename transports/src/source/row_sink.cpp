@@ -53,7 +53,7 @@ void MessageSink::store(std::span<LogEvent> rows) {
       if (row_kind == RowKind::event)
         add_row(prepared_rows_[at]);
       else
-        refusal_reasons_.push_back(std::move(prepared_rows_[at].refusal_reason));
+        add_content({{}, {refusal_of(rows[at].event, std::move(prepared_rows_[at].refusal_reason))}});
     store_batch();
   }
 }
@@ -71,7 +71,7 @@ void MessageSink::begin_rows(std::span<LogEvent> rows) {
 
 void MessageSink::add_row(PreparedRow& row) {
   add_event(*std::move(row.event), PathDependentFields::none);
-  refusal_reasons_.emplace_back();
+  ++message_count_;
 }
 
 // Stores the events of deleted rows as cancelled, so that they are counted, and an operator can still send them.
@@ -85,8 +85,8 @@ void MessageSink::store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std:
     add_row(prepared[at]);
     // The event must not be due, or a relay could send it before it is cancelled.
     batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDueDelay; });
-    store_batch();
-    if (!refusal_reasons_.front().empty()) continue;
+    store_batch(/*may_pass=*/true);
+    if (!refusals_.empty()) continue;
     EventFilter filter;
     filter.statuses = {Status::pending};
     filter.event_no = events().front().event_no;
@@ -100,6 +100,8 @@ bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string
   Limits wider = limits_;
   wider.max_payload_bytes = traits.file.empty() ? kMaxDeadPayloadBytesOnServer : kMaxDeadPayloadBytesInFile;
   if (!is_durable() || traits.has_existing_table || !options_.inbox.empty() || !row.flaw.empty()) return false;
+  if (sets_followers_aside() && has_unreadable_before(AggregateName{row.event.aggregate_type, row.event.aggregate_id}))
+    return false;
   detail::CheckedBatch alone;
   try {
     alone.add({NewEvent(row.event), wider});

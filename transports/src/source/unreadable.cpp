@@ -4,7 +4,7 @@
 // The payload is a JSON object with the message's source, kStoredMessageFields, `headers`, the body's size in `bytes`,
 // and the body as `body`, `body_percent_encoded` or `body_base64`. If that object exceeds the store's limit on
 // payloads, its text is cut into parts like {"part":2,"parts":3,"text_base64":"..."}. The first event has the number
-// `unreadable~HASH`, and the later ones `unreadable~HASH/2` and so on.
+// `unreadable~HASH`, and the later ones `unreadable~HASH/2` and so on. Placeholders are `unreadable~HASH#2` and so on.
 
 #include "source/unreadable.hpp"
 
@@ -86,14 +86,23 @@ std::string reassembled_message_json(const Event& first, IEventRepository& store
 
 }  // namespace
 
-std::vector<NewEvent> dead_events_holding_message(const brokers::Message& message, std::string_view source,
-                                                  std::string_view identity, const Limits& limits) {
+std::string dead_message_number(std::string_view source, std::string_view identity) {
   // fitted() ends a text of over 64 characters with `~` and a hash of the whole. The padding makes it always do so.
   const std::string digested = fitted(std::string(64, ' ').append(source).append(" ").append(identity));
-  const std::string number = "unreadable" + digested.substr(digested.rfind('~'));
+  return "unreadable" + digested.substr(digested.rfind('~'));
+}
+
+NewEvent placeholder_for_record(const std::string& message_number, std::size_t record) {
+  NewEvent event = new_event(message_number + '#' + std::to_string(record + 1),
+                             {kDeadMessageAggregateType, message_number}, std::string{kUnreadableType}, "0");
+  event.max_retry_count = 0;
+  return event;
+}
+
+std::vector<NewEvent> dead_events_holding_message(const brokers::Message& message, std::string_view source,
+                                                  const std::string& number, const Limits& limits) {
   std::vector<NewEvent> events;
   const auto add = [&](std::string payload) {
-    // The message gets an aggregate of its own, so that it blocks no other event.
     events.push_back(new_event(event_number_of_part(number, events.size() + 1), {kDeadMessageAggregateType, number},
                                std::string{kUnreadableType}, std::move(payload)));
     events.back().max_retry_count = 0;

@@ -27,19 +27,19 @@ bool is_earlier_binlog_file(const std::string& file, const std::string& other) {
 
 std::string binlog_base_name(const std::string& file) { return file.substr(0, file.rfind('.')); }
 
-/// Reads a log on a connection of its own for its places, DDL and deletions, and ignores its inserts.
+/// Reads a log on a connection of its own for its places, its DDL, and the rows that have a handler.
 class BinlogScanner final : BinlogParser::Handler {
  public:
   BinlogScanner(const MysqlOptions& login, const BinlogStartPosition& from, const FollowedTable& table,
-                BinlogPosition end, BinlogHistory::DeleteHandlers delete_handlers = {})
+                BinlogPosition end, BinlogHistory::RowHandlers handlers = {})
       : stream_(login, from.position_to_request()),
         parser_(*this, table, from.position, std::move(end)),
-        delete_handlers_(std::move(delete_handlers)) {}
+        handlers_(std::move(handlers)) {}
 
   /// Returns false at the end.
   bool advance() {
     if (!parser_.has_caught_up()) (void)parser_.advance(kEventWait);
-    return !parser_.has_caught_up();
+    return !parser_.has_caught_up() && goes_on_;
   }
   [[nodiscard]] const BinlogPosition& resume_position() const { return parser_.resume_position(); }
   [[nodiscard]] bool has_seen_column_reorder() const noexcept { return has_seen_column_reorder_; }
@@ -47,21 +47,23 @@ class BinlogScanner final : BinlogParser::Handler {
  private:
   std::optional<std::string_view> next_event(Duration wait) override { return stream_.next(wait); }
   void on_table_map(const TableMapName& name, std::string_view body) override {
-    if (delete_handlers_.on_table_map) delete_handlers_.on_table_map(name, body, has_seen_column_reorder_);
+    if (handlers_.on_table_map) handlers_.on_table_map(name, body, has_seen_column_reorder_);
   }
   void on_deleted_rows(EventType type, std::string_view body, Timestamp time) override {
-    if (delete_handlers_.on_deleted_rows) delete_handlers_.on_deleted_rows(type, body, time);
+    if (handlers_.on_deleted_rows) goes_on_ = goes_on_ && handlers_.on_deleted_rows(type, body, time);
   }
-  void on_inserted_rows(EventType /*type*/, std::string_view /*body*/, const std::string& /*name*/,
-                        Timestamp /*time*/) override {}
+  void on_inserted_rows(EventType type, std::string_view body, const std::string& /*name*/, Timestamp time) override {
+    if (handlers_.on_inserted_rows) goes_on_ = goes_on_ && handlers_.on_inserted_rows(type, body, time);
+  }
   void on_table_statement(const EffectOnTables& effect, const std::string& /*name*/, Timestamp /*time*/) override {
     has_seen_column_reorder_ = has_seen_column_reorder_ || effect.may_reorder_columns();
   }
 
   BinlogStream stream_;
   BinlogParser parser_;
-  const BinlogHistory::DeleteHandlers delete_handlers_;
+  const BinlogHistory::RowHandlers handlers_;
   bool has_seen_column_reorder_{false};
+  bool goes_on_{true};
 };
 
 /// Returns whether a row of SHOW BINLOG EVENTS is an insert into the table. `info` is like `table_id: 90 (shop.outbox)`
@@ -271,9 +273,9 @@ BinlogPosition BinlogHistory::skip_anonymous_transactions(const BinlogPosition& 
   return with_file_start_time(end);
 }
 
-BinlogPosition BinlogHistory::read_deletes(const BinlogStartPosition& from, const FollowedTable& table,
-                                           DeleteHandlers delete_handlers) {
-  BinlogScanner scanner(login_, from, table, server_.log_end(), std::move(delete_handlers));
+BinlogPosition BinlogHistory::read_rows(const BinlogStartPosition& from, const FollowedTable& table,
+                                        RowHandlers handlers) {
+  BinlogScanner scanner(login_, from, table, server_.log_end(), std::move(handlers));
   while (scanner.advance()) continue;
   return scanner.resume_position();
 }

@@ -77,15 +77,18 @@ class BinlogHistory {
   /// Returns whether a statement behind `from` may change the order of the table's columns.
   [[nodiscard]] bool has_later_column_reorder(const BinlogStartPosition& from, const FollowedTable& table);
 
-  /// The callbacks of read_deletes(), which correspond to those of BinlogParser::Handler. `has_moved` says that a
-  /// statement since `from` may have changed the order of columns.
-  struct DeleteHandlers {
+  /// Takes a statement's rows, and returns whether to read on.
+  using RowsHandler = std::function<bool(EventType type, std::string_view body, Timestamp time)>;
+  /// The callbacks of read_rows(), which correspond to those of BinlogParser::Handler, and may be empty. `has_moved`
+  /// says that a statement since `from` may have changed the order of columns.
+  struct RowHandlers {
     std::function<void(const TableMapName& name, std::string_view body, bool has_moved)> on_table_map;
-    std::function<void(EventType type, std::string_view body, Timestamp time)> on_deleted_rows;
+    RowsHandler on_inserted_rows;
+    RowsHandler on_deleted_rows;
   };
   /// Reads the log from `from` to its end, and returns the place that it has reached.
-  [[nodiscard]] BinlogPosition read_deletes(const BinlogStartPosition& from, const FollowedTable& table,
-                                            DeleteHandlers delete_handlers);
+  [[nodiscard]] BinlogPosition read_rows(const BinlogStartPosition& from, const FollowedTable& table,
+                                         RowHandlers handlers);
 
  private:
   [[nodiscard]] PositionMatch match_position_by_gtids(const logs::LogPosition& position, PositionMatch fit);

@@ -8,6 +8,8 @@
 // only at deletions.
 //
 // Both enter what they find into deletion_times_, which has the time of each row's last such DELETE, by hash_of_row().
+//
+// Before a table is read, the same kind of connection reads ahead for the inserts, which that read must leave out.
 
 #include "mysql/log/binlog_columns.hpp"
 #include "mysql/log/mysql_reader.hpp"
@@ -35,9 +37,7 @@ void MysqlReader::on_deleted_rows(EventType type, std::string_view body, Timesta
 // it records only the rows that are being looked for.
 void MysqlReader::record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
                                             bool is_ahead) {
-  bool is_whole = true;
-  for (std::size_t at = 0; at < decoder.column_layouts.size(); ++at)
-    is_whole = is_whole && (rows.has_column(at) || !table.needs_column(at));
+  const bool is_whole = decoder.has_needed_columns(table, rows);
   for (std::vector<logs::Value> values; rows.next(values);) {
     if (is_whole && !table.may_be_delayed(values)) continue;
     decoder.decode(table, values);
@@ -75,22 +75,45 @@ std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResul
     const auto order = [](const BinlogPosition& one) { return std::tuple(one.file.size(), one.file, one.offset); };
     if (deletes_scanned_up_to_ && from.by_file && order(*deletes_scanned_up_to_) > order(from.position))
       from.position = *deletes_scanned_up_to_;
-    try {
-      read_deletes_ahead(from);
-    } catch (const ServerError& error) {
-      if (dump_end_reason_of(error) == DumpEndReason::other) throw;
-      // Part of the log is gone. The main stream reports that gap when it gets there.
-      if (dump_end_reason_of(error) == DumpEndReason::purged) read_deletes_ahead({history_.log_start()});
-    }
+    const auto record = [this](logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time) {
+      return record_cancelling_deletes(table, decoder, std::move(rows), time, true), true;
+    };
+    deletes_scanned_up_to_ = read_ahead(from, Change::deletion, record);
+    if (deletion_times_.size() > kMaxRememberedDeletions) deletes_scanned_up_to_.reset();
   }
   std::vector<bool> answers;
   for (const logs::RowLookupResult& row : missing) answers.push_back(is_deleted(row));
   return answers;
 }
 
-// Scans the log from `from` to its end for deletions. The main stream's tables must stay bound to the columns at its
-// own place in the log, so this works on copies.
-void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
+// Call it once the snapshot is taken. The server logs a transaction before its rows are visible, so the log up to its
+// present end has every row of the snapshot that the stream will bring.
+void MysqlReader::leave_logged_rows_to_log() {
+  const auto leave = [this](logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time) {
+    if (!decoder.has_needed_columns(table, rows)) return true;
+    for (std::vector<logs::Value> values; rows.next(values);) {
+      decoder.decode(table, values);
+      if (!leave_row_to_log(table, values, time)) return false;
+    }
+    return true;
+  };
+  (void)read_ahead(start_, Change::insertion, leave);
+}
+
+/// Returns the place that was reached, or nullopt if the server does not send its log.
+std::optional<BinlogPosition> MysqlReader::read_ahead(const BinlogStartPosition& from, Change change,
+                                                      const RowsAhead& take) try {
+  return scan_log(from, change, take);
+} catch (const ServerError& error) {
+  if (dump_end_reason_of(error) == DumpEndReason::other) throw;
+  // Part of the log is gone. The main stream reports that gap when it gets there.
+  if (dump_end_reason_of(error) == DumpEndReason::purged) return scan_log({history_.log_start()}, change, take);
+  return std::nullopt;
+}
+
+// Scans the log from `from` to its end. The main stream's tables must stay bound to the columns at its own place in the
+// log, so this works on copies.
+BinlogPosition MysqlReader::scan_log(const BinlogStartPosition& from, Change change, const RowsAhead& take) {
   struct ReadAheadTable {
     logs::LogTable table;
     RowDecoder decoder;
@@ -112,22 +135,22 @@ void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
       const auto known = position_.table_shapes.find(name);
       logs::TableShape shape = known == position_.table_shapes.end() ? logs::TableShape{} : known->second;
       if (has_moved) shape.may_have_changed_columns = shape.may_have_reordered_columns = true;
-      // With the wrong columns, a key just matches no event. So the current columns are tried, and the log is not
+      // With the wrong columns, a row just matches no other. So the current columns are tried, and the log is not
       // scanned for later ALTERs.
       std::vector<logs::Column> columns = columns_for_table_map(map, shape, table.facts(), {}, [] { return false; });
       RowDecoder decoder = decoder_for(table, body, std::move(map), std::move(columns));
       by_id.emplace(logged.id, ReadAheadTable{std::move(table), std::move(decoder)});
     });
   };
-  const auto on_deleted_rows = [&](EventType type, std::string_view body, Timestamp time) {
-    const auto found = by_id.find(ByteReader(body).little_endian(6));
-    if (found == by_id.end()) return;
-    auto& [table, decoder] = found->second;
-    record_cancelling_deletes(table, decoder, {type, body, decoder.column_layouts}, time, true);
-  };
-  deletes_scanned_up_to_ =
-      history_.read_deletes(from, parser_ ? parser_->table() : followed_table(), {take_map, on_deleted_rows});
-  if (deletion_times_.size() > kMaxRememberedDeletions) deletes_scanned_up_to_.reset();
+  BinlogHistory::RowHandlers handlers{take_map, {}, {}};
+  (change == Change::insertion ? handlers.on_inserted_rows : handlers.on_deleted_rows) =
+      [&](EventType type, std::string_view body, Timestamp time) {
+        const auto found = by_id.find(ByteReader(body).little_endian(6));
+        if (found == by_id.end()) return true;
+        auto& [table, decoder] = found->second;
+        return take(table, decoder, {type, body, decoder.column_layouts}, time);
+      };
+  return history_.read_rows(from, parser_ ? parser_->table() : followed_table(), std::move(handlers));
 }
 
 }  // namespace waybill::mysql

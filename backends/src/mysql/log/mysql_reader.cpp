@@ -62,6 +62,7 @@ const logs::LogReader::ServerTraits& log_server() {
        .schemas_are_databases = true,
        .sorts_nulls_first = true,
        .await_commit_clause = " LOCK IN SHARE MODE",
+       .settled_rows_clause = " /*!80001 FOR SHARE *//*M! LOCK IN SHARE MODE */ SKIP LOCKED",
        .skip_locked_clause = " FOR UPDATE SKIP LOCKED"},
       kRecordSql};
   return kServer;
@@ -202,6 +203,12 @@ MysqlReader::RowDecoder MysqlReader::decoder_for(logs::LogTable& table, std::str
   }
   table.bind_columns(std::move(columns));
   return decoder;
+}
+
+bool MysqlReader::RowDecoder::has_needed_columns(const logs::LogTable& table, const RowImages& rows) const {
+  for (std::size_t at = 0; at < column_layouts.size(); ++at)
+    if (table.needs_column(at) && !rows.has_column(at)) return false;
+  return true;
 }
 
 void MysqlReader::RowDecoder::decode(const logs::LogTable& table, std::vector<logs::Value>& values) {

@@ -1,7 +1,7 @@
 #pragma once
 // Declares MysqlReader, which finds new outbox rows in the binary log of MySQL or MariaDB (docs/concepts/log.md). Its
 // methods are in three files: mysql_start.cpp finds the position at which to continue, mysql_reader.cpp reads from
-// there, and mysql_deletes.cpp finds the deletions that cancel delayed events.
+// there, and mysql_deletes.cpp finds the deletions that cancel delayed events, and reads ahead in the log.
 
 #include "mysql/log/binlog_history.hpp"
 #include "mysql/log/binlog_stream.hpp"
@@ -52,6 +52,8 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
     std::vector<ColumnValueFormatter> formatters{};
     std::vector<Utf8Converter> utf8_converters{};
 
+    /// Returns whether the rows have all columns that the table needs.
+    [[nodiscard]] bool has_needed_columns(const logs::LogTable& table, const RowImages& rows) const;
     /// Turns the values that the table needs into those that SELECT shows.
     void decode(const logs::LogTable& table, std::vector<logs::Value>& values);
   };
@@ -87,7 +89,12 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void on_deleted_rows(EventType type, std::string_view body, Timestamp time) override;
   void record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
                                  bool is_ahead);
-  void read_deletes_ahead(const BinlogStartPosition& from);
+  /// Takes the rows of one statement, and returns whether to read on.
+  using RowsAhead = std::function<bool(logs::LogTable&, RowDecoder&, RowImages, Timestamp)>;
+  enum class Change { insertion, deletion };
+  std::optional<BinlogPosition> read_ahead(const BinlogStartPosition& from, Change change, const RowsAhead& take);
+  [[nodiscard]] BinlogPosition scan_log(const BinlogStartPosition& from, Change change, const RowsAhead& take);
+  void leave_logged_rows_to_log();
   [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) override;
   void trim_deletion_times();
   [[nodiscard]] bool can_look_up() const override { return !is_replica_behind_position_; }

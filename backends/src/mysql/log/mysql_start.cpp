@@ -139,9 +139,10 @@ void MysqlReader::invalidate_column_order() {
 
 // Starts at the end of the log, with a snapshot for the existing rows if those are wanted.
 //
-// While the tables are locked, each row is either in the snapshot or after the end of the log. Without the lock, some
-// rows are in both. The application's writers queue behind a lock request that waits, so the request is given up after
-// a second. It is not made at all while a prepared XA transaction would block it.
+// While the tables are locked, each row is either in the snapshot or after the end of the log. Without the lock, the
+// rows that are in both must be found by reading ahead. The application's writers queue behind a lock request that
+// waits, so the request is given up after a second. It is not made at all while a prepared XA transaction would block
+// it.
 //
 // If this process freezes, the server ends the session that holds the lock. UNLOCK TABLES then fails, and so does this
 // start.
@@ -177,6 +178,7 @@ void MysqlReader::begin_at_end() {
   open_snapshot();
 }
 
+/// `rows` is given only while the tables are locked, when the snapshot has no row that the stream will bring.
 void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
   // A new table whose rows are read here has been verified by them, so its next logged row must not count as its first.
   for (const std::string& name : tables_.names())
@@ -186,13 +188,16 @@ void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
       position_.followed_tables.try_emplace(name);
       position_.unverified_tables.erase(name);
     }
-  if (!rows) rows = std::make_unique<Connection>(login_);
+  const bool is_locked = rows != nullptr;
+  if (!is_locked) rows = std::make_unique<Connection>(login_);
   // MySQL sorts rows together with their JSON, and fails on a row that exceeds the sort buffer. It allocates the buffer
   // only as needed, so a large one costs nothing.
   if (!is_mariadb(rows->handle())) rows->execute("SET sort_buffer_size = 67108864");
   rows->begin_snapshot();
   const int socket = rows->handle()->net.fd;
   begin_table_read({std::move(rows), socket});
+  // After --seek, this reader only saves its position.
+  if (!is_locked && feed_.seek.empty()) leave_logged_rows_to_log();
 }
 
 void MysqlReader::check_replication_problem() {

@@ -1,8 +1,8 @@
 #pragma once
 // Declares PostgresReader, which finds new outbox rows by logical replication (docs/concepts/log.md). It follows one
 // table, or all tables that match a name pattern; the tables being followed are its "members". Its methods are in
-// three files: postgres_start.cpp finds the position at which to continue, postgres_reader.cpp reads from there, and
-// postgres_shards.cpp adds the new tables of a pattern.
+// four files: postgres_start.cpp finds the position at which to continue, postgres_reader.cpp reads from there,
+// postgres_shards.cpp adds the new tables of a pattern, and postgres_read_ahead.cpp prepares the read of a table.
 
 #include <deque>
 
@@ -62,6 +62,8 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] logs::TableRead::Snapshot begin_snapshot(const std::string& name);
   void open_snapshot(const std::string& name);
   void await_open_transactions();
+  void leave_logged_rows_to_log();
+  [[nodiscard]] bool leave_change_to_log(logs::ByteReader& message, Lsn& reached);
 
   void choose_member_tables(bool goes_on);
   [[nodiscard]] std::map<std::string, std::uint64_t> matching_relations();
@@ -150,6 +152,8 @@ class PostgresReader final : public logs::LogReader {
 /// Takes the advisory lock that makes this session the slot's only reader, waiting briefly for a reader that is ending.
 /// Returns false if another session keeps the lock.
 [[nodiscard]] bool take_reader_lock(Connection& connection, const std::string& slot);
+/// Waits briefly until the server has noticed that the slot's last stream has ended.
+void await_inactive_slot(Connection& connection, const std::string& slot);
 [[nodiscard]] Lsn end_of_log(Connection& connection);
 /// Opens a replication connection. If that fails behind a pooler, the error advises the server's own address.
 void open_replication_connection(std::optional<ReplicationConnection>& stream, const PostgresOptions& login,

@@ -19,6 +19,17 @@ constexpr const char* kRowXidExpression =
 /// is sorted last in its transaction, where it can't overtake another.
 constexpr const char* kRowCommandIdExpression =
     "CASE WHEN t.xmax::text = '0' THEN t.cmin::text::bigint ELSE 4294967296 END";
+// FOR SHARE would need the right to UPDATE, so this asks for the state of the transaction in the row's xmax. If several
+// hold the row, xmax names their group instead, which SQL can't tell, so it is tried as both. The two CASEs keep out
+// the numbers at which the functions would fail. pg_xact_status() takes a full id, and knows of savepoints too.
+constexpr std::string_view kSettledRowsClause = R"( AND NOT EXISTS (
+SELECT FROM pg_snapshot_xmin(pg_current_snapshot()) AS oldest, (
+    SELECT t.xmax AS id UNION ALL
+    SELECT member.xid FROM pg_class, pg_get_multixact_members(
+        CASE WHEN mxid_age(t.xmax) BETWEEN 1 AND mxid_age(relminmxid) THEN t.xmax END) AS member
+    WHERE pg_class.oid = t.tableoid) AS holder
+WHERE CASE WHEN age(holder.id) BETWEEN 1 AND age(oldest::xid)
+    THEN pg_xact_status((oldest::text::bigint + age(oldest::xid) - age(holder.id))::text::xid8) = 'in progress' END))";
 // Returns a text that changes when the table or one of its partitions is rewritten into a new file.
 constexpr std::string_view kTableFilenodesSql = R"(
 SELECT concat(pg_relation_filenode(own), ' ', (SELECT sum(pg_relation_filenode(relid)::bigint)
@@ -85,6 +96,7 @@ const logs::LogReader::ServerTraits& log_server() {
            "SELECT /* report */ nspname || '.' || relname FROM pg_class JOIN pg_namespace "
            "ON pg_namespace.oid = relnamespace "
            "WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname LIKE ?",
+       .settled_rows_clause = kSettledRowsClause,
        .row_security_query = "SELECT row_security_active(to_regclass(?))",
        .row_file_expression = "concat(t.tableoid, '.', pg_relation_filenode(t.tableoid))",
        .order_of_writing = order_of_writing,

@@ -46,8 +46,12 @@ bool poll_until_true(Connection& connection, std::string_view question, const st
 // position record still keep two readers apart there.
 bool take_reader_lock(Connection& connection, const std::string& slot) {
   if (!connection.is_pooled() && !poll_until_true(connection, kTryReaderLockSql, slot)) return false;
-  (void)poll_until_true(connection, kIsSlotInactiveSql, slot);  // A slot that stays active is refused where it is used.
+  await_inactive_slot(connection, slot);
   return true;
+}
+
+void await_inactive_slot(Connection& connection, const std::string& slot) {
+  (void)poll_until_true(connection, kIsSlotInactiveSql, slot);  // A slot that stays active is refused where it is used.
 }
 
 void open_replication_connection(std::optional<ReplicationConnection>& stream, const PostgresOptions& login,
@@ -353,6 +357,8 @@ void PostgresReader::open_snapshot(const std::string& name) {
   if (is_replaced) position_.transaction_id_horizon = 0;
   if (!name.empty())
     stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
+  // After --seek, this reader only saves its position. Before a publication gap, the stream will not take all rows.
+  if (name.empty() && feed_.seek.empty() && !has_publication_gap_) leave_logged_rows_to_log();
 }
 
 // Waits for the transactions that began before the table was published. The log lacks their inserts, so the snapshot

@@ -10,8 +10,14 @@
 
 #include "waybill/appender.hpp"
 #include "waybill/error.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill::detail {
+
+/// Returns whether a dead event holds up its aggregate in this store. An event that is refused then does so too.
+[[nodiscard]] inline bool dead_event_blocks(const StoreRules& rules, const StoreTraits& store) {
+  return rules.value_or_default("order", store) == "aggregate" && rules.value_or_default("dead-head", store) == "block";
+}
 
 /// Says which of the writer's later events a refused event blocks.
 enum class Blocking { none, aggregate, all };

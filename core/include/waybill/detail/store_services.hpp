@@ -112,11 +112,14 @@ class StoreServices {
 
   // What a source needs of the store into which it consumes.
 
-  /// Returns whether the store is known to survive a crash. Any other throws `invalid` in the next three functions.
+  /// Returns whether the store is known to survive a crash. Any other throws `invalid` in the next four functions.
   [[nodiscard]] virtual bool is_durable() const noexcept { return false; }
   /// Appends the events as dead, each with its reason, so no relay can claim them. An existing number is left
   /// unchanged.
   virtual void append_dead(std::span<const NewEvent> events, std::span<const std::string> reasons);
+  /// Gives each dead event whose id an event has that event's content, and makes it pending, all in one transaction.
+  /// The new events so have the turns of the dead ones. Their numbers must be free, and the table Waybill's own.
+  virtual void replace_dead(std::span<const NewEvent> events);
   /// Returns whether the inbox records this event number for this consumer.
   [[nodiscard]] virtual bool is_consumed(std::string_view consumer, std::string_view event_no);
   /// Records the event numbers in the inbox, in one transaction.

@@ -25,6 +25,8 @@ class MessageMapping {
   /// Makes the event. It gets `spare_number` if neither the URL nor the message's position gives a number. Throws
   /// InvalidEvent if the message lacks a value that an option names. Limits are not checked.
   [[nodiscard]] NewEvent event_of(const Message& message, std::string_view spare_number) const;
+  /// Does the same, but leaves such a value empty.
+  [[nodiscard]] NewEvent partial_event_of(const Message& message, std::string_view spare_number) const;
 
  private:
   struct Rules;
