@@ -4,6 +4,14 @@
 SELECT CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR) AS now,
     (SELECT value FROM waybill_note WHERE name = 'time zone') AS zone
 
+-- name: lock
+-- Locks aggregates until the transaction ends. {names} stands for a value_name for each. Unlike INSERT IGNORE, this
+-- takes an exclusive lock on a row that exists.
+INSERT INTO waybill_lock (name) VALUES {names} ON DUPLICATE KEY UPDATE name = name
+
+-- name: value_name
+(UNHEX(LEFT(SHA2(?, 256), 32)))
+
 -- name: look
 -- Answers 'taken' if the archive has one of the numbers, else 'free', or the name of a character set that would damage
 -- text. As a part of the INSERT, the look would lock a gap of the archive until the caller commits, and writers whose
@@ -41,6 +49,34 @@ SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({n
 -- A locking read sees a row that is newer than the caller's snapshot.
 SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers}) LOCK IN SHARE MODE
 
+-- name: cancel
+-- This and the next have a first and a last parameter more: the offset of the tables' zone in microseconds.
+-- The IF hides the guard from the optimiser, which might search another index, and so lock all pending events.
+UPDATE biz_outbox_event SET publish_status = 4, fail_reason = 'cancelled by the application', update_time = {now}
+WHERE event_no = ? AND IF({untried} AND next_retry_time > {now_after_lock}, 1, 0) = 1
+
+-- name: reschedule
+UPDATE biz_outbox_event SET update_time = {now},
+    next_retry_time = TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL CAST(? AS SIGNED) MICROSECOND
+WHERE event_no = ? AND IF({untried} AND next_retry_time > {now_after_lock}, 1, 0) = 1
+
+-- name: why_unchanged_latest
+-- The offset, the new due time or NULL, and the event number. A locking read sees past the caller's snapshot.
+-- An event that still waits was either committed after the UPDATE, or has these times already in columns of whole
+-- seconds: some drivers count only the rows whose values change.
+SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled' WHEN {untried} AND next_retry_time > {now}
+    THEN IF(ABS(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', next_retry_time) - CAST(? AS SIGNED)) < 1000000,
+        'done', 'unknown') ELSE 'too_late' END AS state
+FROM biz_outbox_event WHERE event_no = ? LOCK IN SHARE MODE
+
+-- name: why_unchanged
+-- For an event that has left the outbox. The snapshot may still have it there, and a locking read of the archive would
+-- keep `archive` waiting.
+SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled' ELSE 'too_late' END AS state
+FROM biz_outbox_event WHERE event_no = ?
+UNION ALL SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled' ELSE 'too_late' END AS state
+FROM biz_outbox_event_archive WHERE event_no = ?
+
 -- name: rounds
 -- Answers a row if the payload's column has MySQL's JSON type, which rounds long numbers.
 SELECT 'json' AS kind FROM information_schema.columns WHERE table_schema = DATABASE()
@@ -68,3 +104,17 @@ CAST(publish_status AS CHAR) AS status, CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01
 event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS CHAR) AS event_version, event_source,
     publish_channel, topic, routing_key, CAST(event_payload AS CHAR) AS event_payload,
     CAST(event_headers AS CHAR) AS event_headers
+
+-- name: untried
+publish_status = 0 AND retry_count = 0 AND last_publish_time IS NULL AND deleted = 0
+
+-- name: cancelled_in_time
+publish_status = 4 AND retry_count = 0 AND last_publish_time IS NULL AND next_retry_time > update_time
+
+-- name: now
+UTC_TIMESTAMP(6) + INTERVAL CAST(? AS SIGNED) MICROSECOND
+
+-- name: now_after_lock
+-- A subscription takes a due event under a short lock on its row, and leaves no trace there. So the time must be read
+-- after any wait for that lock, and only SYSDATE() moves during a statement. It is in the session's zone.
+UTC_TIMESTAMP(6) + INTERVAL (TIMESTAMPDIFF(MICROSECOND, NOW(6), SYSDATE(6)) + CAST(? AS SIGNED)) MICROSECOND

@@ -3,7 +3,21 @@
 -- name: clock
 SELECT CAST(CAST(extract(epoch FROM clock_timestamp()) * 1000000 AS bigint) AS text) AS now, CAST(NULL AS text) AS zone
 
+-- name: lock
+-- A JSON array of the aggregates' names.
+SELECT CAST({locks} AS text) AS taken
+
+-- name: lock_pooled
+-- For Java on Druid, whose wall filter forbids the functions that read and write settings. It takes the same locks, and
+-- caps them by counting the transaction's in pg_locks, which is slower. 64 is the default of max_locks_per_transaction.
+SELECT CAST(count(pg_advisory_xact_lock(hashtextextended(name, 0))) AS text) AS taken
+FROM (SELECT name FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS name
+    LIMIT (SELECT GREATEST(0, 64 - count(*)) FROM pg_locks WHERE locktype = 'advisory' AND pid IN (
+        SELECT pid FROM pg_locks WHERE granted AND transactionid = CAST(pg_current_xact_id_if_assigned() AS xid))))
+    AS names
+
 -- name: insert
+-- With one more parameter, that of lock. The row gets its id after the conditions are evaluated, and so after the wait.
 -- A duplicate must not be an error, which would abort the caller's transaction. Every parameter is cast to text first:
 -- a driver that sees the type json may serialise the value again, and one that sees a number may refuse text.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
@@ -12,7 +26,7 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
 SELECT ?, ?, ?, ?, CAST(CAST(? AS text) AS integer), ?, ?, ?, ?, CAST(CAST(? AS text) AS json),
     CAST(CAST(? AS text) AS json), ?, ?, CAST(CAST(? AS text) AS integer),
     timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
-WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = ?)
+WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = ?) AND {locks} >= 0
 ON CONFLICT DO NOTHING
 
 -- name: insert_list
@@ -45,6 +59,24 @@ timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
 SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers})
 UNION ALL SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
+-- name: cancel
+UPDATE biz_outbox_event
+SET publish_status = 4, fail_reason = 'cancelled by the application', update_time = statement_timestamp()
+WHERE id = {waiting_id}
+
+-- name: reschedule
+UPDATE biz_outbox_event SET update_time = statement_timestamp(),
+    next_retry_time = timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
+WHERE id = {waiting_id}
+
+-- name: why_unchanged
+-- An event that still waits was committed after the UPDATE, which therefore did not know it.
+SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled'
+    WHEN {untried} AND next_retry_time > clock_timestamp() THEN 'unknown' ELSE 'too_late' END AS state
+FROM biz_outbox_event WHERE event_no = ?
+UNION ALL SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled' ELSE 'too_late' END AS state
+FROM biz_outbox_event_archive WHERE event_no = ?
+
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS text) AS max_retry_count,
     CAST(CAST(extract(epoch FROM next_retry_time) * 1000000 AS bigint) AS text) AS due, CAST(id AS text) AS event_id
@@ -68,3 +100,27 @@ CAST(publish_status AS text) AS status,
 event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS text) AS event_version, event_source,
     publish_channel, topic, routing_key, CAST(event_payload AS text) AS event_payload,
     CAST(event_headers AS text) AS event_headers
+
+-- name: waiting_id
+-- A subscription takes a due event under a short lock on its row, and leaves no trace there. So the clock must be read
+-- after any wait for that lock. The LIMIT keeps the planner from moving the comparison into the inner query.
+-- Druid's SQL parser does not know FOR NO KEY UPDATE.
+(SELECT id FROM (SELECT id, next_retry_time FROM biz_outbox_event WHERE event_no = ? AND {untried}
+    LIMIT 1 FOR UPDATE) AS held WHERE next_retry_time > clock_timestamp())
+
+-- name: untried
+publish_status = 0 AND retry_count = 0 AND last_publish_time IS NULL AND deleted = 0
+
+-- name: cancelled_in_time
+publish_status = 4 AND retry_count = 0 AND last_publish_time IS NULL AND next_retry_time > update_time
+
+-- name: locks
+-- Locks aggregates until the transaction ends, with the keys of the C++ outbox and of waybill_append. The setting lists
+-- the transaction's keys. It caps them at about max_locks_per_transaction, so that a bulk transaction can't exhaust the
+-- server's lock table.
+(SELECT count(pg_advisory_xact_lock(k))
+    FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS name, hashtextextended(name, 0) AS k
+    WHERE CASE WHEN strpos(current_setting('waybill.locks', true), to_hex(k)) > 0
+        OR length(current_setting('waybill.locks', true))
+            >= 16 * CAST(current_setting('max_locks_per_transaction') AS integer) THEN false
+        ELSE set_config('waybill.locks', concat(current_setting('waybill.locks', true), to_hex(k)), true) <> '' END)

@@ -27,6 +27,25 @@ FROM (VALUES {rows})
 SELECT {content}, {standing} FROM biz_outbox_event WHERE event_no IN ({numbers})
 UNION ALL SELECT {content}, {standing} FROM biz_outbox_event_archive WHERE event_no IN ({numbers})
 
+-- name: cancel
+-- The event number. The UPDATE has the writer's lock before it reads the clock, so nobody can have taken an event that
+-- is not due by that clock. The clock has only milliseconds, so the present one counts as over.
+UPDATE biz_outbox_event SET publish_status = 4, fail_reason = 'cancelled by the application', update_time = {now}
+WHERE event_no = ? AND {untried} AND next_retry_time > {now} + 1000
+
+-- name: reschedule
+-- The new due time, and the event number.
+UPDATE biz_outbox_event SET update_time = {now}, next_retry_time = ?
+WHERE event_no = ? AND {untried} AND next_retry_time > {now} + 1000
+
+-- name: why_unchanged
+-- The event number, twice. Explains an UPDATE above that has changed no row: 'cancelled' if that was done before the
+-- event was due, or else the call's answer.
+SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled' ELSE 'too_late' END AS state
+FROM biz_outbox_event WHERE event_no = ?
+UNION ALL SELECT CASE WHEN {cancelled_in_time} THEN 'cancelled' ELSE 'too_late' END AS state
+FROM biz_outbox_event_archive WHERE event_no = ?
+
 -- name: events
 SELECT {content}, trace_id, remark, CAST(max_retry_count AS TEXT) AS max_retry_count,
     CAST(next_retry_time AS TEXT) AS due, CAST(id AS TEXT) AS event_id
@@ -59,3 +78,12 @@ CAST(publish_status AS TEXT) AS status, CAST(next_retry_time AS TEXT) AS due,
 event_no, aggregate_type, aggregate_id, event_type, CAST(event_version AS TEXT) AS event_version, event_source,
     publish_channel, topic, routing_key, CAST(event_payload AS TEXT) AS event_payload,
     CAST(event_headers AS TEXT) AS event_headers
+
+-- name: untried
+publish_status = 0 AND retry_count = 0 AND last_publish_time IS NULL AND deleted = 0
+
+-- name: cancelled_in_time
+publish_status = 4 AND retry_count = 0 AND last_publish_time IS NULL AND next_retry_time > update_time
+
+-- name: now
+CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000

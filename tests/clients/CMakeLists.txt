@@ -45,10 +45,10 @@ foreach(language IN LISTS client_languages)
   client_test(${language}.receiving ${receiving} ${language} ${client_work}/${language})
   client_test(${language}.recipes ${run} offline ${client_work}/${language}
     ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recipes_test.py ${language} ${client_work}/${language})
-  client_test(${language}.deliver
-    Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/deliver_test.py ${language} ${client_work}/${language})
-  client_test(${language}.schema
-    Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/schema_test.py ${language} ${client_work}/${language})
+  foreach(subject changes deliver locks schema)
+    client_test(${language}.${subject}
+      Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/${subject}_test.py ${language} ${client_work}/${language})
+  endforeach()
   if(WAYBILL_WITH_HANDLERS)
     client_test(${language}.handlers
       Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/handlers_test.py ${language} ${client_work}/${language})

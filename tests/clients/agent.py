@@ -38,7 +38,14 @@ class Agent:
             self.process.stdout.close()
 
     def ask(self, op, **members):
+        self.send(op, **members)
+        return self.answer(op)
+
+    def send(self, op, **members):
+        """Asks without waiting. answer() must follow."""
         print(json.dumps({"op": op, **members}), file=self.process.stdin, flush=True)
+
+    def answer(self, op="a call"):
         line = self.process.stdout.readline()
         assert line, f"the agent for {self.language} ended during {op}"
         return json.loads(line)

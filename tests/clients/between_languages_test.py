@@ -1,4 +1,4 @@
-"""between_languages_test.py CPP-AGENT WORK: what one language has written, each other one knows again."""
+"""between_languages_test.py CPP-AGENT WORK: what one language has written, each other one knows again or waits for."""
 
 import contextlib
 import itertools
@@ -6,6 +6,7 @@ import sys
 
 from agent import LANGUAGES, Agent
 from stores import DIALECTS, drain, empty_database, servers, waybill
+from turns import check_turns
 
 # Each language's serialiser has its own spelling for some of these.
 DATA = {"text": "订单 😀 <&> \u2028 / \"\\\n\x7f", "numbers": [1, 2.5, 1e21, 1e-7, -0.1, 2**53 - 1], "none": None}
@@ -51,6 +52,8 @@ def main():
                 waybill("archive", url, "--older-than", "0s")
                 check_repetitions(agents, f"{kind} after archive")
                 assert drain(url) == []
+                for first, second in itertools.permutations(agents, 2) if server else ():
+                    check_turns(first, second, url)
             print(f"{kind}: all {len(agents) ** 2} pairs agree")
 
 

@@ -263,7 +263,7 @@ def overlap_under_serializable(agents, driver, url):
     for agent in agents:
         agent.do("connect", driver=driver, url=url)
         agent.do("begin", serializable=True)
-    events = (event_of({}, f"serial-{number}") for number in itertools.count())
+    events = (event_of({"aggregate_id": str(number)}, f"serial-{number}") for number in itertools.count())
     answers = [agent.ask("append", event=next(events)) for agent in agents]
     answers += [agent.ask("append_all", events=[next(events), next(events)]) for agent in agents]
     answers += [agent.ask("commit") for agent in agents]

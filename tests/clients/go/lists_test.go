@@ -20,7 +20,7 @@ func TestRoundTripsOnSQLite(t *testing.T) { roundTrips(t, newSQLite(t)) }
 func roundTrips(t *testing.T, s *store.Store) {
 	tx, outbox := beginCounting(t, s), waybill.NewOutbox(s.Dialect, waybill.Options{})
 	wanted := map[waybill.Dialect][2]int{
-		waybill.SQLite: {2, 4}, waybill.Postgres: {2, 3}, waybill.MySQL: {3, 5}, waybill.MariaDB: {3, 5},
+		waybill.SQLite: {2, 4}, waybill.Postgres: {3, 4}, waybill.MySQL: {4, 6}, waybill.MariaDB: {4, 6},
 	}[s.Dialect]
 	for _, size := range []int{4, 200} {
 		var all, half []waybill.Event

@@ -87,6 +87,7 @@ func unusableOnPostgres(t *testing.T, s *store.Store) {
 	}
 	equal(t, must(outbox.Append(ctx, tx.Tx, paid("bun"))).Status, waybill.Inserted)
 	equal(t, must(inbox.ConsumeOnce(ctx, tx.Tx, "billing", "bun")), true)
+	check(t, tx.Rollback()) // It holds the lock on the aggregate.
 
 	native := begin(t, open(t, "pgx", s.URL)).Executor
 	_, err := waybill.NewOutbox(waybill.SQLite, waybill.Options{}).Append(ctx, native, paid("pgx"))

@@ -34,11 +34,12 @@ const orderOf = (id) => ({
   items: [{ sku: "A-1001", count: 2 }, { sku: "B-2002", count: 1 }], note: "at the door",
 });
 
-const orderPaid = (no, id) =>
-  ({ no, aggregate: ["ORDER", id], type: "ORDER_PAID", topic: "order.paid", data: orderOf(id) });
-
 /** Returns a function that writes `size` events, numbered from its argument on. */
-function writerFor(what, prefix, size) {
+function writerFor(request, size) {
+  const { what, prefix, aggregate_type: kind = "ORDER" } = request;
+  const outbox = outboxFor(request);
+  const orderPaid = (no, id) =>
+    ({ no, aggregate: [kind, id], type: "ORDER_PAID", topic: "order.paid", data: orderOf(id) });
   const each = (first, visit) => {
     for (let id = first; id < first + size; id++) visit(prefix + id, id);
   };
@@ -63,9 +64,10 @@ function writerFor(what, prefix, size) {
   };
 }
 
-function outboxFrom(firstId) {
-  let next = ifGiven(firstId, BigInt);
-  return next === undefined ? outbox : OUTBOXES[dialectOf(url)]({ nextId: () => next++ });
+function outboxFor({ first_id, declines_lock }) {
+  let next = ifGiven(first_id, BigInt);
+  if (next === undefined && !declines_lock) return outbox;
+  return OUTBOXES[dialectOf(url)]({ nextId: ifGiven(next, () => () => next++), lockAggregates: !declines_lock });
 }
 
 const resultOf = ({ status, no }) => ({ result: status, event_no: no });
@@ -89,10 +91,16 @@ const OPERATIONS = {
   begin: async ({ serializable }) => void (await connection.begin(serializable)),
   commit: async () => void (await connection.commit()),
   rollback: async () => void (await connection.rollback()),
-  append: async ({ event, first_id }) => resultOf(await outboxFrom(first_id).append(connection.handle, eventOf(event))),
-  async append_all({ events, first_id }) {
-    return { result: (await outboxFrom(first_id).appendAll(connection.handle, events.map(eventOf))).map(resultOf) };
+  append: async (request) => resultOf(await outboxFor(request).append(connection.handle, eventOf(request.event))),
+  async append_all({ events, ...request }) {
+    return { result: (await outboxFor(request).appendAll(connection.handle, events.map(eventOf))).map(resultOf) };
   },
+  cancel: async ({ event_no }) => ({ result: await outbox.cancel(connection.handle, event_no) }),
+  async reschedule({ event_no, delay_ms, not_before_ms }) {
+    const time = { delayMs: delay_ms, notBefore: ifGiven(not_before_ms, (milliseconds) => new Date(milliseconds)) };
+    return { result: await outbox.reschedule(connection.handle, event_no, time) };
+  },
+  sql: async ({ sql }) => void (await connection.run(sql)),
   async consume_once({ consumer, event_no: no, origin }) {
     return { result: await outbox.consumeOnce(connection.handle, consumer, origin ? { no, origin } : no) };
   },
@@ -108,9 +116,10 @@ const OPERATIONS = {
       ({ event_no: no, event_payload: json, not_before_ms: notBefore?.getTime() ?? null });
     return { result: (await outbox.events(connection.handle)).map(answerOf) };
   },
-  async time({ what, prefix, count, per_transaction }) {
+  async time(request) {
+    const { what, count, per_transaction } = request;
     const size = what.endsWith("_all") ? per_transaction : 1;
-    const write = writerFor(what, prefix, size);
+    const write = writerFor(request, size);
     const start = performance.now();
     for (let id = 0; id < count;) {
       await connection.begin();

@@ -105,7 +105,8 @@ async function keepsFewStatements(db, outbox, countOf) {
   }
   const count = (await countOf()) - before;
   await db.rollback();
-  assert.ok(count > 0 && count <= 8, `${count} more statements are prepared`);
+  // Eight lists, and the statement that locks their aggregate.
+  assert.ok(count > 0 && count <= 9, `${count} more statements are prepared`);
 }
 
 const RECIPES = {

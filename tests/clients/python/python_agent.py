@@ -9,7 +9,7 @@ import sys
 import time
 from datetime import UTC, datetime, timedelta
 
-from clients import client_for, complete
+from clients import client_for, complete, settled
 from waybill import Event, EventConflictError, InvalidEventError, RawJSON, RefusedRequestError, receive
 from waybill.testing import deliver
 
@@ -35,10 +35,7 @@ def event_of(members):
                   **{option: members[column] for column, option in OPTIONS.items() if column in members})
     if members.get("event_headers") is not None:
         event.headers = RawJSON(members["event_headers"])
-    if "delay_ms" in members:
-        event.delay = members["delay_ms"] * MILLISECOND
-    if "not_before_ms" in members:
-        event.not_before = instant(members["not_before_ms"])
+    event.delay, event.not_before = due_of(members).values()
     return event
 
 
@@ -48,30 +45,37 @@ def instant(milliseconds):
     return moment if moment.year == 9999 else moment.astimezone()
 
 
-def generator_of(members):
-    return {"id_generator": itertools.count(int(members["first_id"])).__next__} if "first_id" in members else {}
+def options_of(members):
+    ids = itertools.count(int(members["first_id"])).__next__ if "first_id" in members else None
+    return {"id_generator": ids, **({"lock_aggregates": False} if members.get("declines_lock") else {})}
+
+
+def due_of(members):
+    return {"delay": members["delay_ms"] * MILLISECOND if "delay_ms" in members else None,
+            "not_before": instant(members["not_before_ms"]) if "not_before_ms" in members else None}
 
 
 def outcome(members, event, result):
     return {"result": result.status, **({} if "event_no" in members else {"event_no": event.no})}
 
 
-async def measure(client, what, prefix, count, per_transaction):
+async def measure(client, what, prefix, count, per_transaction, aggregate_type="ORDER", **members):
+    outbox = client.api.Outbox(**options_of(members))
     size, positions = per_transaction if what.endswith("_all") else 1, itertools.count(1)
     rows = (", ".join(client.placeholder.format(next(positions)) for _ in range(8)) for _ in range(size))
     sql = ("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
            f"publish_channel, topic, event_payload) VALUES ({'), ('.join(rows)})")
 
     def event(number):
-        return Event(f"{prefix}{number}", ("ORDER", number), "ORDER_PAID", ORDER, topic="order.paid")
+        return Event(f"{prefix}{number}", (aggregate_type, number), "ORDER_PAID", ORDER, topic="order.paid")
 
     def row(number):
         return f"{prefix}{number}", "ORDER", str(number), "ORDER_PAID", "waybill", "MQ", "order.paid", json.dumps(ORDER)
 
     write = {
-        "append": lambda at: client.outbox.append(client.connection, event(at)),
+        "append": lambda at: outbox.append(client.connection, event(at)),
         "insert": lambda at: client.execute(sql, row(at)),
-        "append_all": lambda at: client.outbox.append_all(client.connection, list(map(event, range(at, at + size)))),
+        "append_all": lambda at: outbox.append_all(client.connection, list(map(event, range(at, at + size)))),
         "insert_all": lambda at: client.execute(sql, tuple(itertools.chain(*map(row, range(at, at + size))))),
     }[what]
     start = time.perf_counter()
@@ -118,11 +122,18 @@ async def answer(client, op, **members):
             await client.end(op.upper())
         case "append":
             event = event_of(members["event"])
-            return outcome(members["event"], event, await client.append(event, **generator_of(members)))
+            return outcome(members["event"], event, await client.append(event, **options_of(members)))
         case "append_all":
             events = [event_of(one) for one in members["events"]]
-            results = await client.append_all(events, **generator_of(members))
+            results = await client.append_all(events, **options_of(members))
             return {"result": list(map(outcome, members["events"], events, results))}
+        case "cancel":
+            return {"result": await settled(client.outbox.cancel(client.connection, members["event_no"]))}
+        case "reschedule":
+            call = client.outbox.reschedule(client.connection, members["event_no"], **due_of(members))
+            return {"result": await settled(call)}
+        case "sql":
+            await client.run(members["sql"])
         case "consume_once":
             return {"result": await client.consume_once(**members)}
         case "events":

@@ -66,6 +66,13 @@ class Migration(unittest.TestCase):
         stores.waybill("init", URLS["partial"])
         call_command("migrate", database="partial", verbosity=0)
 
+    def test_migrate_adds_the_lock_table_to_a_store_that_lacks_it(self):
+        for applied in ("zero", "0001"):
+            call_command("migrate", "waybill", applied, database="mariadb", verbosity=0)
+            stores.run_sql(URLS["mariadb"], "DROP TABLE waybill_lock")
+            call_command("migrate", database="mariadb", verbosity=0)
+            self.assertEqual(stores.run_sql(URLS["mariadb"], "SHOW TABLES LIKE 'waybill_lock'"), "waybill_lock")
+
     def test_the_tables_are_created_by_run_syncdb_when_migrations_are_disabled(self):
         with django.test.override_settings(MIGRATION_MODULES={"waybill": None}):
             for alias in ("bare", "bare", "reports"):

@@ -52,7 +52,8 @@ class Alchemy(unittest.TestCase):
                 session.add(Order())
                 outbox.append(session, event())
                 session.rollback()
-                self.assertEqual(tables, ["orders", "biz_outbox_event"])
+                lock = ["waybill_lock"] if kind in ("mariadb", "mysql9") else []
+                self.assertEqual(tables, ["orders", *lock, "biz_outbox_event"])
 
     def test_an_async_session_is_flushed_first_and_has_the_trace_of_its_task(self):
         async def append():

@@ -19,6 +19,8 @@ type writer struct {
 	tx Executor
 	// holders has, for each number that is settled, the row that was written or found.
 	holders map[string]*row
+	// toLock is the JSON array of the aggregates that PostgreSQL's statement insert locks.
+	toLock string
 }
 
 // writeAll settles the number of every row.
@@ -107,7 +109,11 @@ func needsList(rows []*row) bool { return len(rows) > 1 || rows[0].hasID() }
 // insert settles the rows that it writes.
 func (w *writer) insert(ctx context.Context, rows []*row) error {
 	if !needsList(rows) {
-		isWritten, err := w.named["insert"].exec(ctx, w.tx, rows[0].parameters(w.dialect)...)
+		parameters := rows[0].parameters(w.dialect)
+		if w.dialect == Postgres {
+			parameters = append(parameters, w.toLock)
+		}
+		isWritten, err := w.named["insert"].exec(ctx, w.tx, parameters...)
 		if isWritten {
 			w.holders[rows[0][colNo]] = rows[0]
 		}

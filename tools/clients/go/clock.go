@@ -8,7 +8,6 @@ import (
 	"time"
 )
 
-// checkDue keeps to the range of MySQL's DATETIME. No time.Duration reaches beyond it.
 func checkDue(event *Event) *InvalidEventError {
 	if event.NotBefore.IsZero() {
 		return nil
@@ -16,7 +15,12 @@ func checkDue(event *Event) *InvalidEventError {
 	if event.Delay != 0 {
 		return invalid("next_retry_time", "is given twice; set Delay or NotBefore, not both")
 	}
-	if year := event.NotBefore.UTC().Year(); year < 1000 || year > 9999 {
+	return checkInstant(event.NotBefore)
+}
+
+// checkInstant keeps to the range of MySQL's DATETIME. No time.Duration reaches beyond it.
+func checkInstant(instant time.Time) *InvalidEventError {
+	if year := instant.UTC().Year(); year < 1000 || year > 9999 {
 		return invalid("next_retry_time", "is outside the years 1000 to 9999")
 	}
 	return nil

@@ -87,6 +87,10 @@ func (d Dialect) statements() map[string]statement {
 		}
 		named[name[len(prefix):]] = statement{template: text, text: d.expand(text, 1)}
 	}
+	if lock := named["lock"]; d.isMySQL() {
+		lock.text = strings.Replace(lock.template, "{names}", named["value_name"].text, 1)
+		named["lock"] = lock
+	}
 	return named
 }
 

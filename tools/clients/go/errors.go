@@ -14,7 +14,8 @@ var (
 	// ErrUnsupportedTransaction matches, by [errors.Is], the error for a wrapped transaction that cannot run the
 	// statements. None was run.
 	ErrUnsupportedTransaction = errors.New("waybill: this transaction cannot be used")
-	// ErrNoTables matches, by [errors.Is], the error for a missing table. That error wraps the driver's.
+	// ErrNoTables matches, by [errors.Is], the error for a missing table, or for a missing privilege on MySQL's
+	// waybill_lock. That error wraps the driver's.
 	ErrNoTables = errors.New(
 		"waybill: the database has no waybill tables; create them with `waybill init` or Dialect.CreateTables")
 	// ErrCharacterSet matches, by [errors.Is], the error for a MySQL connection that would damage text.
@@ -78,15 +79,24 @@ func (e *EventConflictError) Error() string {
 	return aboutEvent(e.EventNo) + "its number is taken by an event with another " + e.Field
 }
 
-type noTablesError struct{ cause error }
+const lockAdvice = "waybill: cannot lock the aggregate in the table waybill_lock. If the database has no waybill " +
+	"tables, or lacks this one, run `waybill init`. The user needs `GRANT SELECT, INSERT, UPDATE ON waybill_lock`. " +
+	"To append without the lock, set DisableLockAggregates"
 
-func (e noTablesError) Error() string        { return fmt.Sprintf("%v (%v)", ErrNoTables, e.cause) }
+type noTablesError struct {
+	advice string
+	cause  error
+}
+
+func (e noTablesError) Error() string        { return fmt.Sprintf("%s (%v)", e.advice, e.cause) }
 func (e noTablesError) Is(target error) bool { return target == ErrNoTables }
 func (e noTablesError) Unwrap() error        { return e.cause }
 
 // Error numbers of MySQL and MariaDB.
 const (
 	mysqlDuplicateKey = 1062
+	mysqlTableDenied  = 1142
+	mysqlColumnDenied = 1143
 	mysqlNoSuchTable  = 1146
 	mysqlInvalidJSON  = 3140
 	mysqlJSONTooDeep  = 3157
@@ -113,12 +123,18 @@ func explain(err error) error {
 	}
 	var postgres interface{ SQLState() string }
 	text := err.Error()
+	switch mysqlNumber(err) {
+	case mysqlNoSuchTable, mysqlTableDenied, mysqlColumnDenied:
+		if strings.Contains(text, "waybill_lock") {
+			return noTablesError{lockAdvice, err}
+		}
+	}
 	missing := mysqlNumber(err) == mysqlNoSuchTable || strings.Contains(text, "no such table") ||
 		errors.As(err, &postgres) && postgres.SQLState() == "42P01"
 	// The missing table could also be one that a trigger of the caller's writes to.
 	for _, prefix := range tablePrefixes {
 		if missing && strings.Contains(text, prefix) {
-			return noTablesError{err}
+			return noTablesError{ErrNoTables.Error(), err}
 		}
 	}
 	return err

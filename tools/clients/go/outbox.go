@@ -33,6 +33,9 @@ type Options struct {
 	NewID func() int64
 	// NewNo returns the number for an event that has none, as [UUIDv7] does. By default such an event is refused.
 	NewNo func() string
+	// DisableLockAggregates declines the lock that Append takes on its aggregates until the transaction ends. Without
+	// that lock, or one of your own, the events of an aggregate may be delivered against the order of their commits.
+	DisableLockAggregates bool
 }
 
 // Outbox appends events. Get one from [NewOutbox]; it is safe for concurrent use and holds no connection.
@@ -59,15 +62,19 @@ func NewOutbox(dialect Dialect, options Options) *Outbox {
 func (o *Outbox) Prepare(ctx context.Context, db *sql.DB) (*Outbox, error) {
 	result := *o
 	result.named = o.dialect.statements()
-	for _, name := range [...]string{"insert", "look"} {
-		s, ok := result.named[name]
-		if !ok {
-			continue
+	names := []string{"insert"}
+	if o.dialect.isMySQL() {
+		names = append(names, "look")
+		if !o.options.DisableLockAggregates {
+			names = append(names, "lock")
 		}
+	}
+	for i, name := range names {
+		s := result.named[name]
 		var err error
 		if s.prepared, err = db.PrepareContext(ctx, s.text); err != nil {
-			if insert := result.named["insert"].prepared; insert != nil {
-				insert.Close()
+			for _, earlier := range names[:i] {
+				result.named[earlier].prepared.Close()
 			}
 			return nil, explain(err)
 		}
@@ -78,6 +85,7 @@ func (o *Outbox) Prepare(ctx context.Context, db *sql.DB) (*Outbox, error) {
 
 // Append writes the event in the transaction tx, which it neither commits nor rolls back. A repeat of a stored event is
 // no error. If another event has the number, it returns an [*EventConflictError], and the transaction is still usable.
+// By default it waits for any other transaction that has appended to the same aggregate.
 //
 // It also returns an [*InvalidEventError] for an event that it refuses, [ErrNoTransaction],
 // [ErrUnsupportedTransaction], [ErrNoTables] or [ErrCharacterSet]. Other errors of the driver, such as a deadlock or an
@@ -108,11 +116,15 @@ func (o *Outbox) AppendAll(ctx context.Context, tx Executor, events []Event) ([]
 	if err := checkQuerier(tx); err != nil {
 		return nil, err
 	}
+	toLock, err := o.lock(ctx, tx, rows)
+	if err != nil {
+		return nil, err
+	}
 	store, err := o.complete(ctx, tx, events, rows)
 	if err != nil {
 		return nil, err
 	}
-	w := writer{o, tx, make(map[string]*row, len(rows))}
+	w := writer{o, tx, make(map[string]*row, len(rows)), toLock}
 	if err := w.writeAll(ctx, rows); err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func (r *row) parameter(col int) any {
 
 // parameters returns those of the statement insert.
 func (r *row) parameters(dialect Dialect) []any {
-	values := make([]any, colDue+1, colDue+2)
+	values := make([]any, colDue+1, colDue+3)
 	for col := range values {
 		values[col] = r.parameter(col)
 	}

@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"strings"
+	"time"
 
 	"waybill"
 	"waybilltests/store"
@@ -18,11 +19,15 @@ import (
 
 type request struct {
 	Op, Driver, URL, Consumer, What, Prefix string
-	Preset, Origin                          string
+	Preset, Origin, SQL                     string
 	EventNo                                 string `json:"event_no"`
 	Event                                   event
 	Events                                  []event
 	FirstID                                 *int64 `json:"first_id,string"`
+	DeclinesLock                            bool   `json:"declines_lock"`
+	AggregateType                           string `json:"aggregate_type"`
+	DelayMs                                 int64  `json:"delay_ms"`
+	NotBeforeMs                             *int64 `json:"not_before_ms"`
 	Serializable                            bool
 	Count                                   int
 	PerTransaction                          int `json:"per_transaction"`
@@ -70,7 +75,8 @@ func main() {
 }
 
 func (a *agent) handle(r *request) (answer, error) {
-	if a.tx == nil && (strings.HasPrefix(r.Op, "append") || r.Op == "consume_once") && a.store.Native != nil {
+	writes := strings.HasPrefix(r.Op, "append") || r.Op == "consume_once" || r.Op == "cancel" || r.Op == "reschedule"
+	if a.tx == nil && writes && a.store.Native != nil {
 		return answer{"cannot_tell": true}, nil // waybill.Pgx does not compile with a connection.
 	}
 	switch r.Op {
@@ -95,6 +101,12 @@ func (a *agent) handle(r *request) (answer, error) {
 		return a.append(r, []event{r.Event})
 	case "append_all":
 		return a.append(r, r.Events)
+	case "cancel", "reschedule":
+		result, err := a.change(r)
+		return answer{"result": result}, err
+	case "sql":
+		_, err := a.executor().ExecContext(ctx, r.SQL)
+		return answer{}, err
 	case "consume_once":
 		event := waybill.ReceivedEvent{No: broken(r.EventNo), Origin: r.Origin}
 		isNew, err := a.inbox.ConsumeEventOnce(ctx, a.executor(), broken(r.Consumer), event)
@@ -111,6 +123,16 @@ func (a *agent) handle(r *request) (answer, error) {
 	return nil, fmt.Errorf("unknown op %q", r.Op)
 }
 
+func (a *agent) change(r *request) (waybill.ChangeResult, error) {
+	if r.Op == "cancel" {
+		return a.outbox.Cancel(ctx, a.executor(), r.EventNo)
+	}
+	if r.NotBeforeMs != nil {
+		return a.outbox.Reschedule(ctx, a.executor(), r.EventNo, time.UnixMilli(*r.NotBeforeMs))
+	}
+	return a.outbox.RescheduleIn(ctx, a.executor(), r.EventNo, time.Duration(r.DelayMs)*time.Millisecond)
+}
+
 func (a *agent) append(r *request, events []event) (answer, error) {
 	outbox, options, natives := a.outbox, waybill.Options{}, make([]waybill.Event, len(events))
 	for i := range events {
@@ -125,7 +147,8 @@ func (a *agent) append(r *request, events []event) (answer, error) {
 	if r.FirstID != nil {
 		options.NewID = func() int64 { *r.FirstID++; return *r.FirstID - 1 }
 	}
-	if options.NewNo != nil || options.NewID != nil {
+	options.DisableLockAggregates = r.DeclinesLock
+	if options.NewNo != nil || options.NewID != nil || r.DeclinesLock {
 		outbox = waybill.NewOutbox(a.store.Dialect, options)
 	}
 	if r.Op == "append" {

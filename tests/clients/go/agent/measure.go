@@ -22,7 +22,14 @@ var sample = payment{0, 5990, "Ada Lovelace", []string{"book", "pen", "ink"}, st
 const plainColumns = 8
 
 func (a *agent) measure(r *request) (answer, error) {
-	write, size := a.appendPayments, 1
+	declining := waybill.NewOutbox(a.store.Dialect, waybill.Options{DisableLockAggregates: true})
+	size := 1
+	write := func(prefix string, first, count int) error {
+		if r.DeclinesLock {
+			return a.appendPayments(declining, r, first, count)
+		}
+		return a.appendPayments(a.outbox, r, first, count)
+	}
 	if strings.HasPrefix(r.What, "insert") {
 		write = a.insertPayments
 	}
@@ -52,15 +59,19 @@ func paymentOf(order int) payment {
 	return paid
 }
 
-func (a *agent) appendPayments(prefix string, first, count int) error {
+func (a *agent) appendPayments(outbox *waybill.Outbox, r *request, first, count int) error {
+	kind := r.AggregateType
+	if kind == "" {
+		kind = "ORDER"
+	}
 	events := make([]waybill.Event, count)
 	for i := range events {
 		events[i] = waybill.Event{
-			No: prefix + strconv.Itoa(first+i), AggregateType: "ORDER", AggregateID: first + i, Type: "ORDER_PAID",
+			No: r.Prefix + strconv.Itoa(first+i), AggregateType: kind, AggregateID: first + i, Type: "ORDER_PAID",
 			Source: "shop", Topic: "order.paid", Payload: paymentOf(first + i),
 		}
 	}
-	_, err := a.outbox.AppendAll(ctx, a.tx.Executor, events)
+	_, err := outbox.AppendAll(ctx, a.tx.Executor, events)
 	return err
 }
 

@@ -32,6 +32,7 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     deleted TINYINT NOT NULL DEFAULT 0,
     create_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)),
     update_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)) ON UPDATE CURRENT_TIMESTAMP(6),
+    insert_time DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6) INVISIBLE,
     PRIMARY KEY (id),
     UNIQUE KEY uk_event_no (event_no),
     KEY idx_status_retry_time (publish_status, next_retry_time),
@@ -97,6 +98,10 @@ CREATE TABLE IF NOT EXISTS waybill_counter (
 CREATE TABLE IF NOT EXISTS waybill_note (
     name VARCHAR(64) COLLATE utf8mb4_nopad_bin NOT NULL PRIMARY KEY,
     value LONGTEXT NOT NULL
+) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_uca1400_ai_ci;
+
+CREATE TABLE IF NOT EXISTS waybill_lock (
+    name BINARY(16) NOT NULL PRIMARY KEY
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_uca1400_ai_ci;
 
 INSERT IGNORE INTO waybill_schema (version, name)

@@ -193,10 +193,17 @@ DO $create$
         e record;
         rounds CONSTANT integer := 100;
         tracing text[] := ARRAY['traceparent', 'tracestate'];
+        lock_key bigint := hashtextextended(aggregate_type || '/' || aggregate_id, 0);
+        held text := COALESCE(current_setting('waybill.locks', true), '');
     BEGIN
         IF '' IN (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel) THEN
             RAISE invalid_parameter_value USING MESSAGE = 'waybill_append: event_no, aggregate_type, aggregate_id, '
                 'event_type, event_source and publish_channel must not be empty';
+        END IF;
+        IF current_setting('waybill.lock_aggregates', true) IS DISTINCT FROM 'off'
+           AND strpos(held, to_hex(lock_key)) = 0
+           AND length(held) < 16 * current_setting('max_locks_per_transaction')::integer THEN
+            PERFORM pg_advisory_xact_lock(lock_key), set_config('waybill.locks', held || to_hex(lock_key), true);
         END IF;
         FOR round IN 1 .. rounds LOOP
             INSERT INTO @events (event_no, aggregate_type, aggregate_id, event_type, event_payload,

@@ -7,7 +7,7 @@ import {
   type AppendResult, type Content, type EventDraft, type Holder, type NewEvent, newEvent, type Row,
 } from "./event";
 import { depthOf } from "./json";
-import { aboutNumbers, type Dialect, fixed, insertList, insertOne, type Name } from "./sql";
+import { aboutNumbers, type Dialect, fixed, insertList, insertOne, lockNames, type Name } from "./sql";
 import { clock, IN_TRANSACTION, type Steps } from "./steps";
 import { type Clock, toStoredTime } from "./time";
 import { eventId, type Settings, toRow } from "./validate";
@@ -28,6 +28,8 @@ export function* appendAll(dialect: Dialect, list: Iterable<EventDraft>, setting
   const drafts = [...list];
   const rows = drafts.map((draft) => toRow("no" in draft ? (draft as NewEvent) : newEvent(draft), settings));
   const dues = drafts.map((draft) => draft.delayMs ?? draft.notBefore);
+  if ((dialect !== "mysql" || rows.length === 0) && !(yield IN_TRANSACTION)) throw noTransaction();
+  const toLock = yield* lock(dialect, rows, settings);
   const time = dues.some((due) => due != null) ? yield* clock(dialect) : undefined;
   const firsts = new Map<string, Row>();
   rows.forEach((row, place) => {
@@ -35,10 +37,9 @@ export function* appendAll(dialect: Dialect, list: Iterable<EventDraft>, setting
     if (!firsts.has(row.event_no)) firsts.set(row.event_no, row);
   });
   if (dialect === "mysql" && !settings.hasMetRounding) yield* warnOfRounding(rows, settings);
-  if (rows.length === 0 && !(yield IN_TRANSACTION)) throw noTransaction();
 
   const holders: Holders = new Map();
-  for (const batch of batchesOf(firsts.values())) yield* write(dialect, batch, holders);
+  for (const batch of batchesOf(firsts.values())) yield* write(dialect, batch, holders, toLock);
   return rows.map((row, place) => {
     const draft = drafts[place] as EventDraft;
     const first = firsts.get(row.event_no) as Row;
@@ -46,6 +47,22 @@ export function* appendAll(dialect: Dialect, list: Iterable<EventDraft>, setting
     const status = holder ? repetition(row, holder, draft.notBefore != null) : "inserted";
     return "no" in draft ? { status } : { status, no: row.event_no };
   });
+}
+
+/** Locks the aggregates, and returns those that are left to PostgreSQL's `insert`. */
+function* lock(dialect: Dialect, rows: Row[], { lockAggregates, nextId }: Settings): Steps<string[]> {
+  if (!lockAggregates || dialect === "sqlite" || rows.length === 0) return [];
+  // Every writer locks in the order of UTF-8's bytes, which is not that of JavaScript's strings.
+  const names = [...new Set(rows.map((row) => `${row.aggregate_type}/${row.aggregate_id}`))]
+    .map((name) => Buffer.from(name)).sort((a, b) => a.compare(b)).map((bytes) => bytes.toString());
+  if (dialect === "mysql") {
+    for (let at = 0; at < names.length; at += BATCH_ROWS) yield lockNames(names.slice(at, at + BATCH_ROWS));
+  } else if (rows.length === 1 && rows[0]?.id === null && !nextId) {
+    return names;
+  } else {
+    yield fixed(dialect, "lock", [JSON.stringify(names)]);
+  }
+  return [];
 }
 
 /** Returns a row of this call as the statement `find` would. */
@@ -104,14 +121,14 @@ function batchesOf(rows: Iterable<Row>): Row[][] {
 }
 
 /** Writes each event of the batch, or finds the holder of its number. */
-function* write(dialect: Dialect, batch: Row[], holders: Holders): Steps<void> {
+function* write(dialect: Dialect, batch: Row[], holders: Holders, toLock: string[]): Steps<void> {
   const isAnyArchived = dialect === "mysql" && (yield* look(batch));
-  // The question follows `look`, whose answer brings MySQL's state of the transaction with it.
-  if (!(yield IN_TRANSACTION)) throw noTransaction();
+  // On MySQL the question follows `look`, whose answer brings the state of the transaction with it.
+  if (dialect === "mysql" && !(yield IN_TRANSACTION)) throw noTransaction();
   let left = isAnyArchived ? yield* find(dialect, "find_archived", batch, holders) : batch;
   for (let rounds = 0; left.length > 0;) {
     const tried = left;
-    const { unwritten, clash } = yield* insert(dialect, tried);
+    const { unwritten, clash } = yield* insert(dialect, tried, toLock);
     if (unwritten.length === 0) return;
     left = yield* find(dialect, "find", unwritten, holders);
     if (dialect === "mysql" && left.length === tried.length) left = yield* find(dialect, "find_latest", left, holders);
@@ -119,7 +136,7 @@ function* write(dialect: Dialect, batch: Row[], holders: Holders): Steps<void> {
     if (clash && left.length === tried.length) {
       if (left.length === 1) throw clash;
       // No stored number explains the clash: an id is taken, or the table takes two spellings for one number.
-      for (const row of left) yield* write(dialect, [row], holders);
+      for (const row of left) yield* write(dialect, [row], holders, toLock);
       return;
     }
     if (!first || clash) continue;
@@ -152,11 +169,11 @@ function* find(dialect: Dialect, name: Name, rows: Row[], holders: Holders): Ste
 }
 
 /** `clash` is the driver's error if a key has refused all rows. */
-function* insert(dialect: Dialect, rows: Row[]): Steps<{ unwritten: Row[]; clash?: Error }> {
+function* insert(dialect: Dialect, rows: Row[], toLock: string[]): Steps<{ unwritten: Row[]; clash?: Error }> {
   const [first] = rows as [Row];
   const isList = rows.length > 1 || first.id !== null;
   try {
-    const answer = (yield isList ? insertList(dialect, rows) : insertOne(dialect, first)) as number | Content[];
+    const answer = (yield isList ? insertList(dialect, rows) : insertOne(dialect, first, toLock)) as number | Content[];
     // These statements write all rows or fail.
     if (dialect === "mysql" || (dialect === "sqlite" && isList)) return { unwritten: [] };
     const count = typeof answer === "number" ? answer : answer.length;

@@ -35,7 +35,7 @@ export interface PostgresClient {
 /**
  * Runs a statement in an ORM's transaction. Placeholders are `?`, or `$1` onwards on PostgreSQL; each occurs once, in
  * order. Returns the result of the driver, Knex or Kysely as it is; or else the rows of a SELECT or a RETURNING as an
- * array of objects, and the number of rows that another INSERT changed.
+ * array of objects, and the number of rows that another INSERT or an UPDATE changed.
  */
 export type Query = (sql: string, values: Values) => unknown;
 

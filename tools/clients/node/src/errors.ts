@@ -95,9 +95,15 @@ export function driverError(error: unknown): { code: string; message: string } {
   };
 }
 
-/** Returns an error that names the remedy if the tables are missing, and otherwise the same error. */
+/** Returns an error that names the remedy if tables are missing or the lock is denied, and otherwise the same error. */
 export function explained(error: unknown): unknown {
   const { code, message } = driverError(error);
+  if (["1146", "1142", "1143"].includes(code) && message.includes("waybill_lock")) {
+    const text = "cannot lock the aggregate in the table waybill_lock. If the database has no waybill tables, or " +
+      "lacks this one, run `waybill init`. The user needs `GRANT SELECT, INSERT, UPDATE ON waybill_lock`. To append " +
+      "without the lock, set lockAggregates to false";
+    return new WaybillError("no_tables", text, { cause: error });
+  }
   const isMissing = code === "1146" || code === "42P01" || /no such table: \S+$/.test(message);
   if (!isMissing || !/biz_outbox_event|biz_event_inbox|waybill_note/.test(message)) return error;
   const advice = "create them with `waybill init`, or run the statements of schemaStatements()";

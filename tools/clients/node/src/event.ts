@@ -57,6 +57,15 @@ export interface AppendResult {
   no?: string;
 }
 
+/**
+ * The answer of `cancel` and `reschedule`. After `done` and a commit, nobody gets the event at its old time. `too_late`
+ * means that it does not wait for its time any more, and `unknown` that no event has the number.
+ */
+export type ChangeResult = "done" | "too_late" | "unknown";
+
+/** A delay in milliseconds from now, on the database's clock, or an instant. */
+export type DueTime = { delayMs: number; notBefore?: undefined } | { notBefore: Date; delayMs?: undefined };
+
 /** What the inbox knows an event by. A received event has both members. */
 export interface EventIdentity {
   no: string;

@@ -2,7 +2,9 @@ export type { MysqlConnection, PostgresClient, Query, SqliteDatabase } from "./d
 export { EventConflictError, InvalidEventError, RefusedRequestError, WaybillError } from "./errors";
 export type { Refusal, WaybillErrorCode } from "./errors";
 export { newEvent } from "./event";
-export type { AppendResult, EventDraft, EventId, EventIdentity, NewEvent, StoredEvent } from "./event";
+export type {
+  AppendResult, ChangeResult, DueTime, EventDraft, EventId, EventIdentity, NewEvent, StoredEvent,
+} from "./event";
 export { RawJson } from "./json";
 export type { Adapter } from "./link";
 export { viaDrizzle, viaKnex, viaKysely, viaPostgresJs, viaPrisma, viaSequelize, viaTypeOrm } from "./orms";

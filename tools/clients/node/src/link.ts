@@ -131,9 +131,11 @@ function answerOf(statement: Statement, result: unknown): unknown {
     // If a list was written whole, its rows say no more than their count.
     return isInsert && rows.length === statement.size ? rows.length : unmarked(statement, rows);
   }
-  if (!isInsert) throw new TypeError("the query function must return the rows of a SELECT as an array of objects");
+  if (!isInsert && !statement.sql.startsWith("UPDATE")) {
+    throw new TypeError("the query function must return the rows of a SELECT as an array of objects");
+  }
   const count = members.rowCount ?? members.affectedRows ?? members.changes ?? members.numAffectedRows ??
     members.rowsAffected ?? inner;
   if (typeof count === "number" || typeof count === "bigint") return Number(count);
-  throw new TypeError("the query function must return the number of rows that an INSERT changed");
+  throw new TypeError("the query function must return the number of rows that an INSERT or UPDATE changed");
 }

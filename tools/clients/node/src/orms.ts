@@ -121,7 +121,7 @@ export function viaKnex(transaction: { client: unknown; raw: unknown }): Adapter
     run(statement) {
       const raw = client.raw(statement.sql.replace(/\$\d+/g, "?"), statement.values);
       if (returnsRows(statement) || statement.values.length === 0) return raw;
-      // On the driver `sqlite3`, a raw INSERT would answer with no count.
+      // On the driver `sqlite3`, a raw INSERT or UPDATE would answer with no count.
       const counting = Object.assign(raw.toSQL(), { method: "counter" });
       return Object.assign(raw, { toSQL: () => counting });
     },

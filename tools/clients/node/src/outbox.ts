@@ -1,8 +1,9 @@
 import { appendAll } from "./append";
+import { cancel, reschedule } from "./change";
 import { functionLink, mysqlLink, postgresLink, runSync } from "./drivers";
 import type { MysqlConnection, PostgresClient, Query, SqliteDatabase } from "./drivers";
 import { noTransaction } from "./errors";
-import type { AppendResult, EventDraft, EventId, EventIdentity, StoredEvent } from "./event";
+import type { AppendResult, ChangeResult, DueTime, EventDraft, EventId, EventIdentity, StoredEvent } from "./event";
 import { Adapter, type Link, runAsync } from "./link";
 import type { Dialect } from "./sql";
 import { consumeOnce, events, type Steps } from "./steps";
@@ -15,6 +16,11 @@ export interface OutboxOptions {
   maxPayload?: number | undefined;
   /** Makes the id of each event that has none, such as a Snowflake id. By default the table makes them. */
   nextId?: (() => EventId) | undefined;
+  /**
+   * Whether `append` locks its aggregates until the transaction ends, so that their events are in commit order. It does
+   * by default, and so waits for any other transaction that has appended to one of them.
+   */
+  lockAggregates?: boolean | undefined;
 }
 
 export interface PostgresOptions extends OutboxOptions {
@@ -43,13 +49,17 @@ export interface Outbox<Connection> {
   events(connection: Connection | Orm): Promise<StoredEvent[]>;
 }
 
-/** An {@link Outbox} that also takes lists. */
+/** An {@link Outbox} that also takes lists, and changes delayed events. */
 export interface ListOutbox<Connection> extends Outbox<Connection> {
   /**
    * Validates all events, appends them in order, and answers for each as `append` would. The first conflict is thrown
    * when all other events are written. Roll back after an error of the database, which may leave a part written.
    */
   appendAll(transaction: Connection | Orm, events: Iterable<EventDraft>): Promise<AppendResult[]>;
+  /** Cancels an event that is not due yet, in the open transaction. Cancelling it again is `done` too. */
+  cancel(transaction: Connection | Orm, no: string): Promise<ChangeResult>;
+  /** Gives an event that is not due yet another time, in the open transaction. */
+  reschedule(transaction: Connection | Orm, no: string, time: DueTime): Promise<ChangeResult>;
 }
 
 /** An {@link Outbox} that is synchronous on a database of better-sqlite3, and asynchronous on an ORM. */
@@ -62,10 +72,14 @@ export interface SqliteOutbox {
   events(connection: Orm): Promise<StoredEvent[]>;
 }
 
-/** A {@link SqliteOutbox} that also takes lists, as a {@link ListOutbox} does. */
+/** A {@link SqliteOutbox} that has the further methods of a {@link ListOutbox}. */
 export interface SqliteListOutbox extends SqliteOutbox {
   appendAll(db: SqliteDatabase, events: Iterable<EventDraft>): AppendResult[];
   appendAll(transaction: Orm, events: Iterable<EventDraft>): Promise<AppendResult[]>;
+  cancel(db: SqliteDatabase, no: string): ChangeResult;
+  cancel(transaction: Orm, no: string): Promise<ChangeResult>;
+  reschedule(db: SqliteDatabase, no: string, time: DueTime): ChangeResult;
+  reschedule(transaction: Orm, no: string, time: DueTime): Promise<ChangeResult>;
 }
 
 export function sqliteOutbox(options: OutboxOptions = {}): SqliteListOutbox {
@@ -84,12 +98,14 @@ export function postgresOutbox({ prepare = true, ...options }: PostgresOptions =
   return outbox("postgres", options, prepare, onDriver) as ListOutbox<PostgresClient>;
 }
 
-function settingsOf({ source = "waybill", maxPayload = 1024 * 1024, nextId }: OutboxOptions): Settings {
+function settingsOf(options: OutboxOptions): Settings {
+  const { source = "waybill", maxPayload = 1024 * 1024, nextId, lockAggregates = true } = options;
   if (!Number.isSafeInteger(maxPayload) || maxPayload < 1) {
     throw new RangeError("maxPayload must be a positive integer");
   }
   if (nextId !== undefined && typeof nextId !== "function") throw new TypeError("nextId must be a function");
-  return { source: requiredText("event_source", source), maxPayload, nextId, hasMetRounding: false };
+  if (typeof lockAggregates !== "boolean") throw new TypeError("lockAggregates must be true or false");
+  return { source: requiredText("event_source", source), maxPayload, nextId, lockAggregates, hasMetRounding: false };
 }
 
 function outbox<Connection>(
@@ -112,6 +128,8 @@ function outbox<Connection>(
   return {
     append: (on: Connection | Orm, event: EventDraft) => run(on, append(event)),
     appendAll: (on: Connection | Orm, list: Iterable<EventDraft>) => run(on, appendAll(dialect, list, settings)),
+    cancel: (on: Connection | Orm, no: string) => run(on, cancel(dialect, no)),
+    reschedule: (on: Connection | Orm, no: string, time: DueTime) => run(on, reschedule(dialect, no, time)),
     consumeOnce: (on: Connection | Orm, consumer: string, event: EventIdentity | string) =>
       run(on, consumeOnce(dialect, consumer, event)),
     events: (on: Connection | Orm) => run(on, events(dialect), false),

@@ -6,7 +6,7 @@ export type Dialect = keyof typeof STATEMENTS;
 export type Values = (string | null)[];
 export type Name = keyof typeof STATEMENTS.mysql;
 
-/** A statement. Its answer is its rows, or for an INSERT perhaps the number of changed rows. */
+/** A statement. Its answer is its rows, or for an INSERT or UPDATE perhaps the number of changed rows. */
 export interface Statement {
   sql: string;
   values: Values;
@@ -35,7 +35,7 @@ const SELECT_ALL = "SELECT *";
 const MAX_TEXTS = 64;
 const texts = new Map<string, string>();
 
-/** `size` counts the numbers or rows of a list. `each` has a parameter in each row, and `once` one for all rows. */
+/** `size` counts the members of a list. `each` has a parameter in each row, and `once` one for all rows. */
 function statement(dialect: Dialect, name: Name, values: Values, size: number, each: Column[], once: Column[]) {
   const { sql: template, columns } = TEMPLATES[dialect][name] as Template;
   const key = `${dialect} ${name} ${size} ${each.join()} ${once.join()}`;
@@ -48,6 +48,7 @@ function statement(dialect: Dialect, name: Name, values: Values, size: number, e
     ];
     const repeated = (text: string) => Array<string>(size).fill(text).join();
     sql = template.replaceAll("{numbers}", repeated("?")).replace("{rows}", repeated(`(${row.join()})`))
+      .replace("{names}", () => repeated(STATEMENTS.mysql.value_name.sql))
       .replace("{columns}", [...once, ...each, ...usual.map(([column]) => column)].join(", "))
       .replace(SELECT_ALL, `SELECT ${"?, ".repeat(once.length)}*`);
     let count = 0;
@@ -68,14 +69,20 @@ export function aboutNumbers(dialect: Dialect, name: Name, rows: Row[]): Stateme
   return statement(dialect, name, name === "find" ? numbers.concat(numbers) : numbers, rows.length, [], []);
 }
 
-/** Returns the INSERT of one event without an id. */
-export function insertOne(dialect: Dialect, row: Row): Statement {
+/** Returns the statement that locks aggregates on MySQL. */
+export function lockNames(names: string[]): Statement {
+  return statement("mysql", "lock", names, names.length, [], []);
+}
+
+/** Returns the INSERT of one event without an id. On PostgreSQL it first locks the aggregates `toLock`. */
+export function insertOne(dialect: Dialect, row: Row, toLock: string[]): Statement {
   const values = [
     row.event_no, row.aggregate_type, row.aggregate_id, row.event_type, row.event_version, row.event_source,
     row.publish_channel, row.topic, row.routing_key, row.event_payload, row.event_headers, row.trace_id, row.remark,
     row.max_retry_count, row.next_retry_time,
   ];
   if (dialect !== "mysql") values.push(row.event_no);
+  if (dialect === "postgres") values.push(JSON.stringify(toLock));
   return fixed(dialect, "insert", values);
 }
 

@@ -9,6 +9,7 @@ export interface Settings {
   source: string;
   maxPayload: number;
   nextId: (() => EventId) | undefined;
+  lockAggregates: boolean;
   /** Whether an event with a number that MySQL rounds was met, which is reported only once. */
   hasMetRounding: boolean;
 }
@@ -91,7 +92,7 @@ function int32(column: string, value: number, smallest: number): string {
   return String(value);
 }
 
-function checkDue({ delayMs, notBefore }: NewEvent): void {
+export function checkDue({ delayMs, notBefore }: Pick<NewEvent, "delayMs" | "notBefore">): void {
   if (delayMs != null && notBefore != null) refuse("next_retry_time", "takes delayMs or notBefore, not both");
   if (delayMs != null) {
     if (!Number.isFinite(delayMs)) refuse("next_retry_time", "needs a finite number as delayMs");

@@ -19,11 +19,12 @@ from ._handlers.values import DependencyDown, HandlerEvent, HandlerStatus, Rejec
 from ._receive import receive
 from ._sql import Dialect, is_waybill_table, schema_statements
 from ._sqlite import configure_sqlite
-from ._types import AppendResult, Event, RawJSON, ReceivedEvent, Status
+from ._types import AppendResult, ChangeResult, Event, RawJSON, ReceivedEvent, Status
 
 __version__ = "0.5.0"
 __all__ = [
     "AppendResult",
+    "ChangeResult",
     "DependencyDown",
     "Dialect",
     "Event",

@@ -1,5 +1,6 @@
 """The steps of `append`, as tools/clients/README.md lists them."""
 
+import json
 import logging
 import re
 from collections.abc import Iterator
@@ -29,6 +30,7 @@ _DUPLICATE_KEY, _INVALID_JSON, _JSON_TOO_DEEP, _CHECK_FAILED = 1062, 3140, 3157,
 
 def append_all(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps[list[AppendResult]]:
     yield from require_transaction(link)
+    to_lock = yield from _lock(link, outbox, rows)
     clock = None
     has_instant = [isinstance(row[DUE], datetime) for row in rows]
     firsts: Holders = {}
@@ -46,7 +48,7 @@ def append_all(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> 
         yield from _warn_of_rounding(link, outbox, rows)
     holders: Holders = {}
     for batch in _batches(list(firsts.values())):
-        yield from _write(link, batch, holders)
+        yield from _write(link, batch, holders, to_lock)
     results = []
     for row, is_timed in zip(rows, has_instant, strict=True):
         holder = holders[row[0]]
@@ -54,6 +56,23 @@ def append_all(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> 
             holder = _as_found(holder, clock and _time.to_store(timedelta(), *clock))
         results.append(_INSERTED if holder is row else _repetition(row, holder, is_timed))
     return results
+
+
+def _lock(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps[str]:
+    """Locks the aggregates. Returns those that are left to PostgreSQL's `insert`, as a JSON array."""
+    if not outbox.lock_aggregates or link.dialect == "sqlite" or not rows:
+        return "[]"
+    # The order of code points is that of UTF-8's bytes, in which every writer locks.
+    names = sorted({f"{row[1]}/{row[2]}" for row in rows})
+    if link.dialect in _MYSQL:
+        for first in range(0, len(names), _BATCH_ROWS):
+            some = names[first : first + _BATCH_ROWS]
+            yield link.sql("lock", len(some)), some
+    elif len(rows) == 1 and rows[0][ID] is None and not outbox.id_generator:
+        return json.dumps(names)
+    else:
+        yield link.sql("lock"), [json.dumps(names)]
+    return "[]"
 
 
 def _as_found(written: Row, now: str | None) -> Row:
@@ -105,7 +124,7 @@ def _batches(rows: list[Row]) -> Iterator[list[Row]]:
         yield batch
 
 
-def _write(link: BaseLink, batch: list[Row], holders: Holders) -> Steps[None]:
+def _write(link: BaseLink, batch: list[Row], holders: Holders, to_lock: str) -> Steps[None]:
     """Settles every number of the batch, or raises."""
     left = batch
     if link.dialect in _MYSQL and (yield from _is_any_archived(link, batch)):
@@ -113,7 +132,7 @@ def _write(link: BaseLink, batch: list[Row], holders: Holders) -> Steps[None]:
     rounds = 0
     while left:
         tried = left
-        clash = yield from _insert(link, tried, holders)
+        clash = yield from _insert(link, tried, holders, to_lock)
         if not (left := [row for row in tried if row[0] not in holders]):
             return
         left = yield from _find(link, "find", left, holders)
@@ -124,7 +143,7 @@ def _write(link: BaseLink, batch: list[Row], holders: Holders) -> Steps[None]:
                 raise clash
             # No stored number explains the clash: an id is taken, or the table takes two spellings for one number.
             for row in left:
-                yield from _write(link, [row], holders)
+                yield from _write(link, [row], holders, to_lock)
             return
         if left and not clash:
             # The row that held the number was purged between two statements, or the sequence is behind the ids.
@@ -174,13 +193,14 @@ def _insert_list(link: BaseLink, rows: list[Row]) -> tuple[str, Row]:
     return link.sql("insert_list", len(rows), columns, shared), parameters
 
 
-def _insert(link: BaseLink, rows: list[Row], holders: Holders) -> Steps[Exception | None]:
+def _insert(link: BaseLink, rows: list[Row], holders: Holders, to_lock: str) -> Steps[Exception | None]:
     """Settles the rows that were written. Returns the driver's error if a key refused them all."""
     is_mysql, first = link.dialect in _MYSQL, rows[0]
     is_list = len(rows) > 1 or first[ID] is not None
     try:
         if not is_list:
-            changed = yield link.sql("insert"), first[:ID] if is_mysql else [*first[:ID], first[0]]
+            further = [] if is_mysql else [first[0], to_lock] if link.dialect == "postgres" else [first[0]]
+            changed = yield link.sql("insert"), [*first[:ID], *further]
             written = rows if is_mysql or changed else []
         elif link.dialect == "postgres":
             numbers = {number for (number,) in (yield _insert_list(link, rows))}

@@ -17,3 +17,5 @@ class OutboxOptions:
     """Returns the id for an event that has none. None leaves those ids to the database."""
     encoder: Callable[[Any], str | bytes] | None = None
     """Returns the JSON text of any payload but RawJSON, as `pydantic_core.to_json` does."""
+    lock_aggregates: bool = True
+    """Whether `append` locks its aggregates until the transaction ends, so that their events are in commit order."""

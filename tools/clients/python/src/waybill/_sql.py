@@ -27,7 +27,7 @@ def _templates(dialect: Dialect) -> dict[str, str]:
 
 @lru_cache(maxsize=256)
 def statement(dialect: Dialect, placeholder: str, name: str, size: int, columns: Columns, shared: Columns) -> str:
-    """Returns a statement for `size` numbers or rows. In the placeholder, {} stands for the parameter's position.
+    """Returns a statement for `size` numbers, names or rows. In the placeholder, {} is the parameter's position.
 
     Each row has `columns`. On PostgreSQL, the `shared` ones are written once for all rows, and their parameters first.
     """
@@ -37,7 +37,8 @@ def statement(dialect: Dialect, placeholder: str, name: str, size: int, columns:
         return [literal or templates.get(f"value_{column}", "?") for column, literal in some]
 
     rows = ",".join([f"({','.join(values(columns))})"] * size)
-    sql = templates[name].format(numbers=",".join("?" * size), columns=", ".join(dict(columns + shared)), rows=rows)
+    numbers, names = ",".join("?" * size), ",".join([templates.get("value_name", "")] * size)
+    sql = templates[name].format(numbers=numbers, names=names, columns=", ".join(dict(columns + shared)), rows=rows)
     sql = sql.replace("SELECT *", ", ".join(["SELECT *", *values(shared)]))
     if "{}" not in placeholder:
         return sql.replace("?", placeholder)

@@ -18,7 +18,7 @@ from ._types import ReceivedEvent, StoredEvent
 T = TypeVar("T")
 Steps = Generator[tuple[str, Row | None], Any, T]
 
-_NO_SUCH_TABLE = 1146
+_NO_SUCH_TABLE, _TABLE_DENIED, _COLUMN_DENIED = 1146, 1142, 1143
 
 
 def native_error(error: Exception) -> tuple[object, str]:
@@ -32,6 +32,12 @@ def native_error(error: Exception) -> tuple[object, str]:
 
 def raise_if_no_tables(error: Exception) -> None:
     code, message = native_error(error)
+    if code in (_NO_SUCH_TABLE, _TABLE_DENIED, _COLUMN_DENIED) and "waybill_lock" in message:
+        raise NoTablesError(
+            "cannot lock the aggregate in the table waybill_lock. If the database has no waybill tables, or lacks this "
+            "one, run `waybill init` or the migrations of waybill.django. The user needs `GRANT SELECT, INSERT, UPDATE "
+            "ON waybill_lock`. To append without the lock, pass lock_aggregates=False"
+        ) from error
     missing = code in (_NO_SUCH_TABLE, "42P01") or message.startswith("no such table")
     if missing and re.search("biz_outbox_event|biz_event_inbox|waybill_", message):
         raise NoTablesError(

@@ -103,6 +103,17 @@ class AppendResult:
     status: Status
 
 
+class ChangeResult(StrEnum):
+    """The answer of `cancel` and `reschedule`."""
+
+    DONE = "done"
+    """Once the transaction commits, nobody gets the event at its old time."""
+    TOO_LATE = "too_late"
+    """The event does not wait for its time any more, and is unchanged."""
+    UNKNOWN = "unknown"
+    """No event has the number."""
+
+
 @dataclass(frozen=True, slots=True)
 class StoredEvent:
     """A row of the outbox, for tests. The payload and headers are the JSON text that the database returns."""

@@ -1,9 +1,10 @@
 """The calls of `waybill` for aiosqlite, aiomysql, asyncpg, psycopg and the asyncio extension of SQLAlchemy."""
 
 from collections.abc import Iterable
+from datetime import datetime, timedelta
 from typing import Any
 
-from . import _steps
+from . import _change, _steps
 from ._append import append_all
 from ._handlers.tasks import Handlers
 from ._options import OutboxOptions
@@ -11,7 +12,7 @@ from ._row import to_rows
 from ._run import run_async
 from ._sql import Preset
 from ._sqlite import PRAGMAS
-from ._types import AppendResult, Event, ReceivedEvent
+from ._types import AppendResult, ChangeResult, Event, ReceivedEvent
 
 __all__ = ["Handlers", "Outbox", "configure_sqlite", "consume_once", "create_schema"]
 
@@ -26,6 +27,16 @@ class Outbox(OutboxOptions):
     async def append_all(self, connection: object, events: Iterable[Event]) -> list[AppendResult]:
         """Writes the events in order, as `waybill.Outbox.append_all` does."""
         return await run_async(connection, append_all, self, to_rows(events, self))
+
+    async def cancel(self, connection: object, event_no: str) -> ChangeResult:
+        """Cancels an event that is not due yet, as `waybill.Outbox.cancel` does."""
+        return await run_async(connection, _change.cancel, event_no)
+
+    async def reschedule(
+        self, connection: object, event_no: str, *, delay: timedelta | None = None, not_before: datetime | None = None
+    ) -> ChangeResult:
+        """Gives an event that is not due yet another time, as `waybill.Outbox.reschedule` does."""
+        return await run_async(connection, _change.reschedule, event_no, delay, not_before)
 
 
 async def consume_once(

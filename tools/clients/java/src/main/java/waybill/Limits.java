@@ -40,13 +40,13 @@ final class Limits {
     }
 
     /** Returns when the event is due, or null for at once. */
-    Instant due(Event event, Instant now) {
-        if (event.delay != null && event.notBefore != null) {
+    Instant due(Duration delay, Instant notBefore, Instant now) {
+        if (delay != null && notBefore != null) {
             throw refusal("next_retry_time", "is given both as a delay and as an instant");
         }
-        if (event.delay == null && event.notBefore == null) return null;
+        if (delay == null && notBefore == null) return null;
         // The delay is compared before it is added, which could overflow.
-        Duration wait = event.delay != null ? event.delay : between(now, event.notBefore);
+        Duration wait = delay != null ? delay : between(now, notBefore);
         if (wait.compareTo(between(now, FIRST_TIME)) < 0 || wait.compareTo(between(now, END_OF_TIME)) >= 0) {
             throw refusal("next_retry_time", "is outside the years 1000 to 9999");
         }

@@ -1,5 +1,6 @@
 package waybill;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.util.HashMap;
@@ -61,6 +62,42 @@ public final class RecordingOutbox implements TransactionalOutbox, Transactional
     }
 
     @Override
+    public ChangeResult cancel(String eventNo) {
+        return apply(Change.cancel(eventNo));
+    }
+
+    @Override
+    public ChangeResult reschedule(String eventNo, Duration delay) {
+        return apply(Change.move(eventNo, delay));
+    }
+
+    @Override
+    public ChangeResult reschedule(String eventNo, Instant notBefore) {
+        return apply(Change.move(eventNo, notBefore));
+    }
+
+    private synchronized ChangeResult apply(Change change) {
+        Holder holder = events.get(change.eventNo());
+        if (holder == null) return ChangeResult.UNKNOWN;
+        if (holder.isCancelled()) return change.isCancel() ? ChangeResult.DONE : ChangeResult.TOO_LATE;
+        StoreClock clock = new StoreClock(Instant.now(), ZoneOffset.UTC);
+        StoredEvent old = holder.content();
+        if (old.notBefore() == null || !old.notBefore().isAfter(clock.now())) return ChangeResult.TOO_LATE;
+        Instant due = change.isCancel() ? old.notBefore() : change.due(clock.now());
+        StoredEvent content = new StoredEvent(old.eventNo(), old.aggregateType(), old.aggregateId(), old.eventType(),
+                old.version(), old.source(), old.channel(), old.topic(), old.routingKey(), old.payload(), old.headers(),
+                old.traceId(), old.remark(), old.maxAttempts(), due);
+        Long passed = change.isCancel() || !due.isAfter(clock.now()) ? Long.valueOf(clock.toStored(clock.now())) : null;
+        events.put(old.eventNo(), new Holder(content, change.isCancel(), Long.valueOf(clock.toStored(due)), passed));
+        return ChangeResult.DONE;
+    }
+
+    /** Tells whether an event has this number and was cancelled. */
+    public synchronized boolean isCancelled(String eventNo) {
+        return events.containsKey(eventNo) && events.get(eventNo).isCancelled();
+    }
+
+    @Override
     public boolean consumeOnce(String consumer, String eventNo) {
         return consumeOnce(consumer, eventNo, null);
     }
@@ -74,7 +111,7 @@ public final class RecordingOutbox implements TransactionalOutbox, Transactional
         return origins.add(origin) && (isNewNumber || origins.size() > 1);
     }
 
-    /** Lists the events in the order of appending. */
+    /** Lists the events in the order of appending, the cancelled ones too. */
     public synchronized List<StoredEvent> events() {
         return events.values().stream().map(Holder::content).toList();
     }

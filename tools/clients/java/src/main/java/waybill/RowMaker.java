@@ -47,7 +47,7 @@ record RowMaker(String source, long maxPayload, JsonEncoder encoder, Supplier<Tr
         if (event.maxAttempts < 0) {
             throw limits.refusal("max_retry_count", "is " + event.maxAttempts + ", the smallest value is 0");
         }
-        Instant due = limits.due(event, now);
+        Instant due = limits.due(event.delay, event.notBefore, now);
         String payload = payloadOf(event, limits);
         String headers = event.headers == null ? null : json(HEADERS, event.headers, Limits.MAX_HEADERS, limits);
         String traceId = event.traceId;

@@ -18,8 +18,9 @@ import java.util.StringJoiner;
  * Writes rows, or finds the events that have their numbers. tools/clients/README.md has the steps.
  *
  * @param now the store's time as the table keeps it, or null if no row has a due time
+ * @param toLock the JSON array of the aggregates that PostgreSQL's statement {@code insert} locks
  */
-record RowWriter(Session session, String now) {
+record RowWriter(Session session, String now, String toLock) {
     private static final int MYSQL_DUPLICATE_KEY = 1062;
     private static final List<Integer> MYSQL_BAD_JSON = List.of(3140, 3157, 4025);
     private static final int ROUNDS = 5;
@@ -96,7 +97,8 @@ record RowWriter(Session session, String now) {
 
     /** Settles the rows that get written. Returns the error if a unique key refused them all, and else null. */
     private SQLException insert(List<Row> rows) throws SQLException {
-        boolean isList = rows.size() > 1 || rows.get(0).id != null || session.isPooledSqlite();
+        boolean isList = rows.size() > 1 || rows.get(0).id != null || session.isPooledSqlite()
+                || session.isPostgresOnDruid();
         try {
             if (isList) {
                 insertList(rows);
@@ -121,9 +123,12 @@ record RowWriter(Session session, String now) {
         int last = values.length - 1;
         values[last] = row.content.eventNo();
         Dialect dialect = session.dialect();
-        if (session.change(dialect.sql("insert"), dialect.isMysql() ? Arrays.copyOf(values, last) : values)) {
-            row.holder = Holder.written(row, now);
+        if (dialect.isMysql()) values = Arrays.copyOf(values, last);
+        if (dialect == Dialect.POSTGRES) {
+            values = Arrays.copyOf(values, last + 2);
+            values[last + 1] = toLock;
         }
+        if (session.change(dialect.sql("insert"), values)) row.holder = Holder.written(row, now);
     }
 
     private void insertList(List<Row> rows) throws SQLException {

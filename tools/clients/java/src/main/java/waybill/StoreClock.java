@@ -23,6 +23,11 @@ record StoreClock(Instant now, ZoneId zone) {
         return Long.toString(seconds * 1_000_000 + time.getNano() / 1000);
     }
 
+    /** Returns by how many microseconds the tables' zone is ahead of UTC now. */
+    String offset() {
+        return Long.toString(zone.getRules().getOffset(now).getTotalSeconds() * 1_000_000L);
+    }
+
     Instant fromStored(String micros) {
         Instant local = instantOf(micros);
         return LocalDateTime.ofInstant(local, ZoneOffset.UTC).atZone(zoneAt(local)).toInstant();

@@ -1,5 +1,7 @@
 package waybill;
 
+import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -22,5 +24,20 @@ public interface TransactionalOutbox {
         }
         if (first != null) throw first;
         return results;
+    }
+
+    /** Cancels as {@link Outbox#cancel} does. The default, for your own implementations, is not supported. */
+    default ChangeResult cancel(String eventNo) {
+        throw new UnsupportedOperationException("this outbox does not implement cancel");
+    }
+
+    /** Makes an event that is not due yet wait this long from now. The default is not supported. */
+    default ChangeResult reschedule(String eventNo, Duration delay) {
+        throw new UnsupportedOperationException("this outbox does not implement reschedule");
+    }
+
+    /** Makes an event that is not due yet wait until this instant. The default is not supported. */
+    default ChangeResult reschedule(String eventNo, Instant notBefore) {
+        throw new UnsupportedOperationException("this outbox does not implement reschedule");
     }
 }

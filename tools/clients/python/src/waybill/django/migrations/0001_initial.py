@@ -1,4 +1,4 @@
-"""Creates Waybill's tables, unless `waybill init` has. Later releases' changes are left to `waybill init`."""
+"""Creates Waybill's tables, unless `waybill init` has. Changes that only relays need are left to `waybill init`."""
 
 from django.db import migrations
 from django.db.backends.base.schema import BaseDatabaseSchemaEditor

@@ -1,6 +1,8 @@
 package waybill.spring;
 
 import java.sql.Connection;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import javax.sql.DataSource;
@@ -13,6 +15,7 @@ import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
 import waybill.AppendResult;
+import waybill.ChangeResult;
 import waybill.Event;
 import waybill.Inbox;
 import waybill.MissingTablesException;
@@ -47,13 +50,22 @@ public final class SpringTransactions {
 
             @Override
             public List<AppendResult> appendAll(List<Event> events) {
-                return transactions.join(connection -> {
-                    // An event must get its id while the changed row is locked, or concurrent changes are delivered
-                    // in another order than they were committed in.
-                    if (HAS_JPA) Jpa.flush();
-                    if (HAS_MYBATIS) MyBatis.flush();
-                    return outbox.appendAll(connection, events);
-                });
+                return transactions.flushAndJoin(connection -> outbox.appendAll(connection, events));
+            }
+
+            @Override
+            public ChangeResult cancel(String eventNo) {
+                return transactions.flushAndJoin(connection -> outbox.cancel(connection, eventNo));
+            }
+
+            @Override
+            public ChangeResult reschedule(String eventNo, Duration delay) {
+                return transactions.flushAndJoin(connection -> outbox.reschedule(connection, eventNo, delay));
+            }
+
+            @Override
+            public ChangeResult reschedule(String eventNo, Instant notBefore) {
+                return transactions.flushAndJoin(connection -> outbox.reschedule(connection, eventNo, notBefore));
             }
         };
     }
@@ -72,6 +84,15 @@ public final class SpringTransactions {
                 return transactions.join(connection -> Inbox.consumeOnce(connection, consumer, eventNo, origin));
             }
         };
+    }
+
+    /** The application's rows get locked before Waybill's, as in a writer without an ORM, or the two could deadlock. */
+    private <T> T flushAndJoin(ConnectionCallback<T> work) {
+        return join(connection -> {
+            if (HAS_JPA) Jpa.flush();
+            if (HAS_MYBATIS) MyBatis.flush();
+            return work.doInConnection(connection);
+        });
     }
 
     /** JdbcTemplate applies the transaction's timeout, and translates the driver's exceptions. */

@@ -39,6 +39,7 @@ public class WaybillAutoConfiguration {
         Outbox outbox = new Outbox();
         if (properties.source() != null) outbox = outbox.withSource(properties.source());
         if (properties.maxPayload() != null) outbox = outbox.withMaxPayload(properties.maxPayload().toBytes());
+        if (properties.lockAggregates() != null) outbox = outbox.withLockAggregates(properties.lockAggregates());
         EventIdGenerator generator = generators.getIfAvailable();
         if (generator != null) outbox = outbox.withIdGenerator(generator);
         JsonEncoder encoder = encoders.getIfAvailable();

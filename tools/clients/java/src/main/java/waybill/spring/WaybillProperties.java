@@ -8,7 +8,8 @@ import org.springframework.util.unit.DataSize;
  *
  * @param source the producer of events that name none
  * @param maxPayload the size of the largest payload
+ * @param lockAggregates whether an append locks its aggregates until the transaction ends
  */
 @ConfigurationProperties("waybill")
-public record WaybillProperties(String source, DataSize maxPayload) {
+public record WaybillProperties(String source, DataSize maxPayload, Boolean lockAggregates) {
 }

@@ -10,6 +10,7 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
@@ -24,6 +25,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import waybill.AppendResult;
+import waybill.ChangeResult;
 import waybill.Dialect;
 import waybill.Event;
 import waybill.EventConflictException;
@@ -85,6 +87,7 @@ public final class Agent {
                 Iterator<AppendResult> results = outboxFor(request).appendAll(connection, events).iterator();
                 yield Map.of("result", events.stream().map(event -> describe(event, results.next())).toList());
             }
+            case "cancel", "reschedule" -> Map.of("result", change(request).name().toLowerCase(Locale.ROOT));
             case "receive" -> Map.of("result", receive(request).stream().map(Agent::describe).toList());
             case "deliver" -> Map.of("result", deliver(request).stream().map(Agent::describe).toList());
             case "consume_once" -> Map.of("result", Inbox.consumeOnce(connection, text(request, "consumer"),
@@ -104,6 +107,11 @@ public final class Agent {
                 if (Dialect.of(connection) == Dialect.SQLITE) Sqlite.configure(connection);
             }
             case "create_schema" -> Schema.create(connection, (String) request.get("preset"));
+            case "sql" -> {
+                try (Statement statement = connection.createStatement()) {
+                    statement.execute(text(request, "sql"));
+                }
+            }
             case "begin" -> {
                 if (Boolean.TRUE.equals(request.get("serializable"))) {
                     connection.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
@@ -123,9 +131,21 @@ public final class Agent {
         return Map.of();
     }
 
+    private ChangeResult change(Map<?, ?> request) throws SQLException {
+        String number = text(request, "event_no");
+        if (request.get("delay_ms") instanceof Number millis) {
+            return outbox.reschedule(connection, number, Duration.ofMillis(millis.longValue()));
+        }
+        if (request.get("not_before_ms") instanceof Number millis) {
+            return outbox.reschedule(connection, number, Instant.ofEpochMilli(millis.longValue()));
+        }
+        return outbox.cancel(connection, number);
+    }
+
     private Outbox outboxFor(Map<?, ?> request) {
         String first = text(request, "first_id");
-        return first == null ? outbox : outbox.withIdGenerator(new AtomicLong(Long.parseLong(first))::getAndIncrement);
+        Outbox chosen = request.containsKey("declines_lock") ? outbox.withLockAggregates(false) : outbox;
+        return first == null ? chosen : chosen.withIdGenerator(new AtomicLong(Long.parseLong(first))::getAndIncrement);
     }
 
     private static List<ReceivedEvent> receive(Map<?, ?> request) {
@@ -201,7 +221,7 @@ public final class Agent {
                 if (what.startsWith("insert")) {
                     insert(insert, text(request, "prefix"), from, perCall);
                 } else {
-                    append(text(request, "prefix"), from, perCall);
+                    append(request, from, perCall);
                 }
                 if ((from + perCall) % perTransaction == 0 || from + perCall == count) connection.commit();
             }
@@ -223,12 +243,14 @@ public final class Agent {
         insert.executeUpdate();
     }
 
-    private void append(String prefix, int from, int count) throws SQLException {
+    private void append(Map<?, ?> request, int from, int count) throws SQLException {
+        String prefix = text(request, "prefix");
+        String kind = request.get("aggregate_type") instanceof String given ? given : "ORDER";
         List<Event> events = new ArrayList<>();
         for (int at = from; at < from + count; at++) {
-            events.add(Event.of(prefix + at, "ORDER", at, "ORDER_PAID").topic("order.paid").payload(order(at)));
+            events.add(Event.of(prefix + at, kind, at, "ORDER_PAID").topic("order.paid").payload(order(at)));
         }
-        outbox.appendAll(connection, events);
+        outboxFor(request).appendAll(connection, events);
     }
 
     private static Map<String, ?> order(int id) {

@@ -14,11 +14,14 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import waybill.AppendResult;
+import waybill.ChangeResult;
+import waybill.Dialect;
 import waybill.Event;
 import waybill.EventConflictException;
 import waybill.Inbox;
@@ -73,10 +76,34 @@ class DruidTest {
             assertFalse(Inbox.consumeOnce(connection, "billing", "A"));
             assertFalse(Inbox.consumeOnce(connection, "billing", "A", "eu"));
             assertTrue(Inbox.consumeOnce(connection, "billing", "A", "us"));
+            assertEquals(ChangeResult.DONE, outbox.reschedule(connection, "B", Duration.ofHours(2)));
+            assertEquals(ChangeResult.DONE, outbox.cancel(connection, "B"));
+            assertEquals(ChangeResult.TOO_LATE, outbox.cancel(connection, "archived"));
             assertEquals(5, Outbox.events(connection).size());
             connection.commit();
         }
         assertEquals(List.of("A", "B", "C", "D", "E"), database.numbers());
+    }
+
+    @ParameterizedTest
+    @MethodSource("waybill.test.Database#servers")
+    void anAppendTakesTheLockThatOtherWritersWaitFor(Database database) throws Exception {
+        try (DruidDataSource pool = walled(database); Connection connection = pool.getConnection();
+                Connection other = database.connect()) {
+            boolean isPostgres = Dialect.of(other) == Dialect.POSTGRES;
+            connection.setAutoCommit(false);
+            append(connection, event("A"));
+            // Without a cap, these would exhaust PostgreSQL's table of locks.
+            for (int list = 0; isPostgres && list < 400; list++) {
+                append(connection, IntStream.range(50 * list, 50 * list + 50)
+                        .mapToObj(at -> Event.of("BULK", at, "T").payload(1)).toArray(Event[]::new));
+            }
+            Database.sql(other, isPostgres ? "SET lock_timeout = 100" : "SET innodb_lock_wait_timeout = 1");
+            other.setAutoCommit(false);
+            String message = assertThrows(SQLException.class, () -> append(other, event("B"))).getMessage();
+            assertTrue(message.contains("timeout"), message);
+            connection.rollback();
+        }
     }
 
     @Test

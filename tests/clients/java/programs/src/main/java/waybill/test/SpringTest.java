@@ -9,6 +9,8 @@ import static waybill.test.Database.event;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.PersistenceContext;
 import java.sql.Connection;
+import java.time.Duration;
+import java.time.Instant;
 import java.time.LocalDate;
 import java.util.List;
 import java.util.Map;
@@ -33,8 +35,11 @@ import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.support.TransactionTemplate;
+import waybill.AppendResult;
+import waybill.ChangeResult;
 import waybill.InvalidEventException;
 import waybill.Outbox;
+import waybill.RecordingOutbox;
 import waybill.TransactionalInbox;
 import waybill.TransactionalOutbox;
 
@@ -104,6 +109,36 @@ class SpringTest {
             assertThrows(DataIntegrityViolationException.class, () -> orders.change("bad", () -> { }, () -> { }));
         } finally {
             threads.shutdownNow();
+        }
+    }
+
+    private static void checkChanges(TransactionalOutbox outbox) {
+        Instant later = Instant.parse("2050-01-01T00:00:00Z");
+        outbox.appendAll(List.of(event("now"), event("A").delay(Duration.ofHours(1)), event("B").notBefore(later)));
+        assertEquals(ChangeResult.UNKNOWN, outbox.cancel("none"));
+        assertEquals(ChangeResult.TOO_LATE, outbox.cancel("now"));
+        assertEquals(ChangeResult.DONE, outbox.reschedule("A", later));
+        assertEquals(AppendResult.Status.DUPLICATE, outbox.append(event("A").notBefore(later)).status());
+        assertEquals(ChangeResult.DONE, outbox.cancel("A"));
+        assertEquals(ChangeResult.DONE, outbox.cancel("A"));
+        assertEquals(ChangeResult.TOO_LATE, outbox.reschedule("A", later));
+        assertEquals(AppendResult.Status.CANCELLED, outbox.append(event("A").notBefore(later)).status());
+        assertEquals(ChangeResult.DONE, outbox.reschedule("B", Duration.ofSeconds(-1)));
+        assertEquals(ChangeResult.TOO_LATE, outbox.cancel("B"));
+        assertThrows(InvalidEventException.class, () -> outbox.cancel(""));
+    }
+
+    @Test
+    void theBeanAndTheRecordingOutboxCancelAlikeAndAPropertyDeclinesTheLock() throws Exception {
+        RecordingOutbox recording = new RecordingOutbox();
+        checkChanges(recording);
+        assertEquals(List.of(true, false), List.of(recording.isCancelled("A"), recording.isCancelled("B")));
+        try (Database database = Database.lastMysql(true); ConfigurableApplicationContext context =
+                Boot.start(WithJdbc.class, database.jdbcUrl(), List.of(), "waybill.lock-aggregates=false")) {
+            database.sql("DROP TABLE waybill_lock");
+            TransactionalOutbox outbox = context.getBean(TransactionalOutbox.class);
+            assertThrows(IllegalTransactionStateException.class, () -> outbox.cancel("A"));
+            context.getBean(TransactionTemplate.class).executeWithoutResult(status -> checkChanges(outbox));
         }
     }
 
