@@ -202,7 +202,7 @@ class Tour : protected OnPrivateServers {
     const GlobalSetting zone(server, "time_zone", "+03:00");
     CHECK_THROWS_AS(open_mysql(made_by_application), ConfigError);
     made_by_application.mode = OpenMode::read_write;
-    CHECK_THROWS_AS(open_mysql(made_by_application)->claim({.owner = "tour"}), ConfigError);
+    CHECK_THROWS_AS(open_mysql(made_by_application)->claim(claim_request()), ConfigError);
   }
 
   std::shared_ptr<ManualClock> clock = std::make_shared<ManualClock>();
