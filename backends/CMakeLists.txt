@@ -4,7 +4,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 waybill_library(backends)
 waybill_sources_in(waybill_backends src builtin open)
 waybill_sources_in(waybill_backends src/common backups consuming counters positions queries raw_value requests rollup
-  scheduled_changes sql_template statements subscription_changes subscription_tables unoffered)
+  sql_template statements subscription_changes subscription_tables unoffered)
 waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_copies_init adopted_delivery_key
   adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_registration adopted_schema adopted_show
   adopted_sql adopted_store adopted_table adopted_values adopted_views)
@@ -16,7 +16,7 @@ waybill_sources_in(waybill_backends src/common/schema archive_columns drift drif
   table_facts table_maker table_shape)
 waybill_sources_in(waybill_backends src/common/times column_times stored_ages time_zone zone_question zone_watch)
 waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks referenced_rows removable_row_finder
-  removal_scope)
+  removal_scope scheduled_changes)
 waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)

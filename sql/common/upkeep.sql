@@ -19,7 +19,7 @@ SET event_no = ?, publish_status = ?, fail_reason = ?, update_time = ?, next_ret
 WHERE id = ?
 
 -- name: change_scheduled
--- ? status, ? due time, ? reason, ? now, ? id: see common/scheduled_changes.hpp. The row is locked.
+-- ? status, ? due time, ? reason, ? now, ? id: see common/upkeep/scheduled_changes.hpp.
 UPDATE biz_outbox_event SET publish_status = ?, next_retry_time = ?, fail_reason = ?, update_time = ? WHERE id = ?
 
 -- name: finish_times

@@ -384,12 +384,12 @@ class SubscriptionHistory {
       subscriptions_.update();
     std::map<State, std::uint64_t> counts;
     for (const auto& [id, delivery] : one.deliveries) ++counts[delivery.state];
-    for (const SubscriptionStats& stats : subscriptions_.stats())
-      if (stats.subscription.name == one.definition.name)
-        check(stats.waiting + stats.retrying == counts[State::owed] && stats.dead == counts[State::dead],
-              "the backlog of " + one.definition.name + " is counted as " +
-                  std::to_string(stats.waiting + stats.retrying) + " in place of " +
-                  std::to_string(counts[State::owed]));
+    for (const SubscriptionStats& stats : subscriptions_.stats()) {
+      if (stats.subscription.name != one.definition.name) continue;
+      const std::uint64_t owed = stats.waiting + stats.retrying + stats.scheduled;
+      CAPTURE(one.definition.name, owed, counts[State::owed]);
+      check(owed == counts[State::owed] && stats.dead == counts[State::dead], "the backlog is counted wrongly");
+    }
   }
 
   Dice& dice_;

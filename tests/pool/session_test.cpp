@@ -129,8 +129,8 @@ TEST_CASE_METHOD(PooledConnection,
                  "a user who may not read the store's metadata can append, with a reused and a new outbox") {
   const std::string& name = database.options().database;
   database.run("CREATE USER IF NOT EXISTS pooled_writer IDENTIFIED BY 'pooled'");
-  for (const std::string right :
-       {"SELECT, INSERT, DELETE ON biz_outbox_event", "SELECT ON biz_outbox_event_archive", "SELECT ON waybill_schema"})
+  for (const std::string right : {"SELECT, INSERT, DELETE ON biz_outbox_event", "SELECT ON biz_outbox_event_archive",
+                                  "SELECT ON waybill_schema", "SELECT, INSERT, UPDATE ON waybill_lock"})
     database.run("GRANT " + right + " TO pooled_writer");
   request("a");
   REQUIRE_FALSE(mysql_change_user(handle, "pooled_writer", "pooled", name.c_str()));
@@ -176,12 +176,13 @@ TEST_CASE_METHOD(PooledConnection, "an unread result fails an append, but leaves
   append("a");
 }
 
-TEST_CASE_METHOD(PooledConnection, "an append takes 3 round trips, 8 after a session reset, and 10 with a new outbox") {
+TEST_CASE_METHOD(PooledConnection,
+                 "an append takes 4 round trips, 11 after a session reset, and 13 with a new outbox") {
   request("first");
-  CHECK(round_trips_of([&] { append("kept"); }) == 3);
+  CHECK(round_trips_of([&] { append("kept"); }) == 4);
   renew_session("reset");
-  CHECK(round_trips_of([&] { append("reset"); }) == 8);
-  CHECK(round_trips_of([&] { (void)MysqlOutbox(handle).append(make_event("new")); }) == 10);
+  CHECK(round_trips_of([&] { append("reset"); }) == 11);
+  CHECK(round_trips_of([&] { (void)MysqlOutbox(handle).append(make_event("new")); }) == 13);
 }
 
 }  // namespace

@@ -48,4 +48,4 @@ def check_answer(trial, event, answer):
     lateness = time.monotonic() - event.due
     latest = {"done": -math.inf, "too_late": -0.002}.get(answer, -math.inf if may_be_gone else math.inf)
     if lateness < latest:
-        trial.complain("process", f"the change of {event.number} was answered {answer}, {lateness:+.3f} s from its time")
+        trial.complain("process", f"the change of {event.number} got {answer}, {lateness:+.3f} s from its time")

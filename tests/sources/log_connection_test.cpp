@@ -169,6 +169,8 @@ TEST_CASE_METHOD(ScriptedLog, "a scheduled event is not sent before its row is d
   start(1ms);
   for (int turn = 0; turn < 400; ++turn) {
     deliver();
+    CAPTURE(delay.count(), turn);
+    REQUIRE(stored(Status::succeeded).empty());
     pass(250ms);
   }
   CHECK(pending() == Numbers{"cancelled", "kept"});

@@ -115,14 +115,15 @@ TEST_CASE("two senders may use the same event number, and a conflict is checked 
   CHECK(topics == Texts{"stock"});
 }
 
-TEST_CASE("a message's valid events are stored, and its invalid ones make it dead with the first error") {
+TEST_CASE("a message's valid events are stored, and each invalid one is dead in its place") {
   const VirtualTime time;
   const std::string first_fault = event_json("E2", "{}", R"(,"event_version":"many")");
   const std::string body = event_json("E1") + '\n' + first_fault + "\n{\"event_no\":\"E3\"}\n" + event_json("E4");
   ScriptedSource source;
   source.take({message_with(body)});
   CHECK(source.numbers() == Texts{"E1", "E4"});
-  CHECK(contains(reason_for(body), "event_version"));
+  REQUIRE(source.dead().size() == 2);
+  CHECK(contains(source.dead()[0].fail_reason.value_or(""), "event_version"));
   CHECK(contains(reason_for(first_fault), "event_version"));
 }
 

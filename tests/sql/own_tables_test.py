@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 import psycopg2
 from refused_rows import RefusedRows
 from testkit import Session, changed
+from writers_ids import WritersIds
 
 COMMAND, DIALECT = sys.argv[1:3]
 OUTBOX, ARCHIVE, JOBS = "biz_outbox_event", "biz_outbox_event_archive", "biz_message_event"
@@ -67,7 +68,7 @@ class Store(unittest.TestCase):
         return "\n".join(said)
 
 
-class OnEachDatabase(RefusedRows):
+class OnEachDatabase(RefusedRows, WritersIds):
     def test_a_healthy_store_gets_no_warning_and_a_dry_run_of_init_creates_nothing(self):
         before = self.everything()
         self.assertIn("would create table biz_outbox_event\n", self.waybill("init", "--dry-run").stdout)
@@ -194,26 +195,6 @@ class OnEachDatabase(RefusedRows):
         self.assertEqual(self.findings(), {})
         self.insert("placed", aggregate_id="17.0")
         self.assertRegex(self.findings()["aggregate-ids"], "ORDER 17.0 .*better-sqlite3")
-
-    def test_explicit_ids_that_contradict_the_order_of_writing_fail_the_check_for_a_day(self):
-        self.waybill("init")
-        self.insert("first", id=9 << 50, create_time=self.time(0.1), publish_status=2)
-        self.insert("backdated", create_time=self.time(0.05), publish_status=2)
-        self.insert("of another", id=7 << 50, aggregate_id="2", create_time=self.time(0.2), publish_status=2)
-        self.assertEqual(self.findings(), {})
-        self.insert("second", id=8 << 50, create_time=self.time(0.3), publish_status=2)
-        self.assertRegex(self.findings()["id-order"], "second of ORDER 1 was written after first.*Snowflake")
-        self.assertRegex(self.waybill("check", status=1).stdout, "second of ORDER 1 was written after first")
-        self.sql(f"UPDATE {OUTBOX} SET create_time = '{self.time(-24 * 3600)}' WHERE event_no = 'second'")
-        self.assertEqual(self.findings(), {})
-
-    def test_doctor_warns_when_auto_increment_ids_are_mixed_with_snowflake_ids(self):
-        self.waybill("init")
-        for number, own_id in (("first", 9 << 50), ("twin", (9 << 50) + 1), ("own", (9 << 50) + (1 << 22))):
-            self.insert(number, id=own_id, create_time=self.time(0.1), publish_status=2)
-        self.assertEqual(self.findings(), {})
-        self.insert("given", id=(9 << 50) + (1 << 22) + 1, create_time=self.time(5), publish_status=2)
-        self.assertRegex(self.findings()["mixed-ids"], "event own has an id of its writer's own.* id of given")
 
     def test_the_statements_of_print_sql_can_run_one_by_one_inside_a_migration_tools_transaction(self):
         script = self.waybill("init", "--print-sql").stdout

@@ -25,6 +25,9 @@ void keep_notes(IEventRepository& store) {
   store.set_note("routes", "all");
   (void)store.note("routes");
   (void)store.services().is_consumed("tour", "none");
+  NewEvent reread = make_event("reread");
+  reread.id = 1'000'000;
+  if (!store.store_traits().has_existing_table) store.services().replace_dead({&reread, 1});
   (void)store.replace_note("routes", "all", "none");
   (void)store.services().find_all(std::vector<std::string>{"F1"});
 }

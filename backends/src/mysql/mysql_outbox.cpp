@@ -9,8 +9,8 @@
 
 #include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
-#include "common/scheduled_changes.hpp"
 #include "common/schema/schema.hpp"
+#include "common/upkeep/scheduled_changes.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"

@@ -7,8 +7,8 @@
 
 #include "common/inbox/inbox_logic.hpp"
 #include "common/requests.hpp"
-#include "common/scheduled_changes.hpp"
 #include "common/schema/schema.hpp"
+#include "common/upkeep/scheduled_changes.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"

@@ -19,9 +19,11 @@ constexpr std::size_t kMaxDueWaitingForGate = 100;
 /// So many scheduled deliveries of one aggregate are searched for those that are due. No index has them by their times.
 constexpr std::size_t kMaxScheduledReadPerAggregate = 200;
 
-/// Returns when to look again at a due event whose row is locked. Mostly a route is claiming it, which takes moments.
-Timestamp next_look_at_locked(const Event& event, Timestamp now) {
+/// Returns when to look again at an event that is not due, or whose row is locked. Mostly a route is claiming such an
+/// event, which takes moments.
+std::optional<Timestamp> next_look_at(const Event& event, const EventCache& cache, Timestamp now) {
   using namespace std::chrono_literals;
+  if (!is_due(event, now) || !cache.is_locked_by_others(event.id)) return scheduled_for(event, now);
   return now + std::clamp<Duration>(now - event.next_retry_time.value_or(now), 50ms, 2s);
 }
 
@@ -395,9 +397,7 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
     if (under_way.must_wait(one.row)) continue;
     const bool behind = stopped.contains(one.row.aggregate) || follows(first_rejoined, one.row) ||
                         (!one.is_held && follows(first_held, one.row));
-    const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
-    const std::optional<Timestamp> later =
-        !scheduled && cache.is_locked_by_others(one.row.event) ? next_look_at_locked(*events[at], txn_.now) : scheduled;
+    const std::optional<Timestamp> later = next_look_at(*events[at], cache, txn_.now);
     if (!behind && !later && try_take_quota(quota, one.row, *events[at])) {
       add_to_claim(claim, subscription_id_, *events[at], std::move(one.row), one.is_held,
                    attempt_limit(subscription, *events[at], attempts));
@@ -407,7 +407,7 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
     refused += behind || later ? 0 : 1;
     if (one.is_held && (behind ? waits_for_predecessor(one.row) : !later)) continue;  // Its row is right as it is.
     one.row.due = behind ? HeldDelivery::kNever : later.value_or(txn_.now);
-    if (!behind && scheduled) one.row.queued = one.row.due;  // A delayed delivery ages from its time.
+    if (!behind && scheduled_for(*events[at], txn_.now)) one.row.queued = one.row.due;  // It ages from its time.
     if (!one.is_held) leaving.push_back(one.row.event);
     waiting.push_back(std::move(one.row));
   }

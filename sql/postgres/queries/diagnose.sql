@@ -53,8 +53,8 @@ SELECT true, 'nobody reads the replication slot ' || string_agg(format('%s, whic
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL AND NOT pg_is_in_recovery() HAVING COUNT(*) > 0
 
 -- name: check_function
--- The current waybill_append names its table with the schema, and locks the aggregate. The last column says whether this
--- role may replace it.
+-- The current waybill_append names its table with the schema, and locks the aggregate. The last column says whether
+-- this role may replace it.
 SELECT is_old, CASE WHEN is_old THEN 'waybill_append is of an older waybill or another schema, and may write to the '
                                      'wrong table, out of order, or never return' ELSE 'waybill_append is current' END,
        'run `waybill init` as ' || proowner::regrole || ', which replaces it and blocks no writer',

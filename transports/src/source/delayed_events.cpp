@@ -98,8 +98,12 @@ void DelayedEventSyncer::sync_with_rows(const LookUpRowStates& look_up) {
   if (!has_synced_since_postponing_)
     for_all_due_before(now + 2 * kPostponeDuration, [&](const Events& some) { apply_row_changes(some, look_up); });
   has_synced_since_postponing_ = true;
-  Events imminent = filter_delayed_due_before(store_.sample_backlog(kMaxImminentEvents), now + kImminentDueWindow);
-  apply_row_changes(imminent, look_up);
+  // A sample has no headers, and so no references.
+  std::vector<std::int64_t> imminent;
+  for (const Event& one : store_.sample_backlog(kMaxImminentEvents))
+    if (one.version == 0 && one.next_retry_time && *one.next_retry_time < now + kImminentDueWindow)
+      imminent.push_back(one.id);
+  sync_events(imminent, look_up);
   Events others = filter_delayed_due_before(next_pending_page(sweep_cursor_), Timestamp::max());
   // The imminent ones were just compared, unless there were too many for the sample.
   std::erase_if(others, [&](const Event& one) {
@@ -123,8 +127,12 @@ void DelayedEventSyncer::release_held_events(const LookUpRowStates& look_up) {
   std::vector<std::int64_t> due;
   for (const auto& [id, time] : held_events_)
     if (time <= now) due.push_back(id);
-  for (std::span rest(due); !rest.empty();) {
-    const auto part = rest.first(std::min(kPendingEventsPerPage, rest.size()));
+  sync_events(due, look_up);
+}
+
+void DelayedEventSyncer::sync_events(std::span<const std::int64_t> ids, const LookUpRowStates& look_up) {
+  while (!ids.empty()) {
+    const auto part = ids.first(std::min(kPendingEventsPerPage, ids.size()));
     EventFilter filter;
     filter.ids.emplace(part.begin(), part.end());
     const Events events = filter_delayed_due_before(
@@ -132,7 +140,7 @@ void DelayedEventSyncer::release_held_events(const LookUpRowStates& look_up) {
     for (const std::int64_t id : part)
       if (std::ranges::find(events, id, &Event::id) == events.end()) held_events_.erase(id);
     apply_row_changes(events, look_up);
-    rest = rest.subspan(part.size());
+    ids = ids.subspan(part.size());
   }
 }
 

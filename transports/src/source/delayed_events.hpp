@@ -57,6 +57,8 @@ class DelayedEventSyncer {
   [[nodiscard]] Events next_pending_page(std::optional<std::int64_t>& after);
   void for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work);
   void release_held_events(const LookUpRowStates& look_up);
+  /// Compares those of these events with their rows that are this source's delayed ones.
+  void sync_events(std::span<const std::int64_t> ids, const LookUpRowStates& look_up);
   void apply_row_changes(const Events& events, const LookUpRowStates& look_up);
   [[nodiscard]] std::optional<Timestamp> held_until(const Event& event, const RowState& row, Timestamp now);
   void reschedule_or_cancel(const std::vector<const Event*>& events, std::optional<Timestamp> due);

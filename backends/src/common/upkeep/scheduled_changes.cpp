@@ -1,4 +1,4 @@
-#include "common/scheduled_changes.hpp"
+#include "common/upkeep/scheduled_changes.hpp"
 
 #include <array>
 
