@@ -74,8 +74,11 @@ class Case(unittest.TestCase):
     def session(self):
         return self.stack.enter_context(self.server.session(self.database))
 
+    urls_serve_stores = False
+
     def url(self, login=None, **options):
-        if KIND != "postgres" and "table" not in options:  # Nothing else orders the rows of Debezium's table there.
+        # Nothing else orders the rows of Debezium's table there.
+        if KIND != "postgres" and "table" not in options and not self.urls_serve_stores:
             options = {"order": "id", **options}
         options = {name: value for name, value in {"table": "debezium", **options}.items() if value is not None}
         return changed(self.server.url, user=login, database=self.database, **options)

@@ -21,6 +21,8 @@ SECONDS = float(os.environ.get("WAYBILL_TEST_ROTATE_SECONDS", "0"))
 
 
 class Rotation(Case):
+    urls_serve_stores = True
+
     def setUp(self) -> None:
         super().setUp()
         self.user, self.file, self.written = unique_name(), self.folder / "password", 0
@@ -102,6 +104,8 @@ class Rotation(Case):
 
 
 class Connecting(Case):
+    urls_serve_stores = True
+
     def check(self, url: str, refusal: str = "", **variables: str) -> None:
         """Connects as a store and as a source."""
         for words in (("init", "--store", url), ("consume", url, "--store", FILE, "--drain")):

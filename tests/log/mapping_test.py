@@ -98,8 +98,8 @@ class Mapping(Case):
 
         def write():
             for number, payload in enumerate([b'{"a":1}', b"text", b"\x00\xff\x01", b"", None]):
-                self.sql("INSERT INTO outboxevent VALUES (%s, %s, -5, %s, %s)", f"{number}" * 20 * (number + 1),
-                         "Order" * 15, "com.example.é" * 9, payload)
+                self.sql("INSERT INTO outboxevent VALUES (%s, %s, %s, %s, %s)", f"{number}" * 20 * (number + 1),
+                         "Order" * 15, -5 - number, "com.example.é" * 9, payload)
 
         self.compare('layout = "debezium"', write, 5)
 

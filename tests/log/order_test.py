@@ -149,10 +149,11 @@ class SetAside(ShardCase):
             Receiver(lambda request: arrived.append(json.loads(request.body)["data"]["n"]) or 200, keeps=False))
         self.waybill("subscriptions", "add", "billing", "--store", FILE, "--to", receiver.url + "?mode=structured")
         self.take_in_a_conflict(FILE)
-        self.waybill("relay", "--store", FILE, "--drain", status=None)
+        relay = "relay", "--store", FILE, "--allow-destination", receiver.url, "--drain"
+        self.waybill(*relay, status=None)
         self.assertEqual(arrived, [0, 3])
         self.waybill("consume", self.url(), "--store", FILE, "--reread")
-        self.waybill("relay", "--store", FILE, "--drain")
+        self.waybill(*relay)
         self.assertEqual(arrived, [0, 3, 4, 6])
 
 

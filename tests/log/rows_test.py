@@ -218,7 +218,7 @@ class Rows(Case):
             session(f"UPDATE jobs SET {changes[number]} WHERE number = '{number}'")
         self.wait(lambda: all(arrived() for _, arrived in relays))
         self.assertGreaterEqual(time.time(), due)
-        self.add("later", int(time.time()) + 2)
+        self.add("written_later", int(time.time()) + 2)  # MariaDB also locks the gap before each of those numbers.
         self.wait(lambda: all(len(arrived()) >= 2 for _, arrived in relays))
         for number, session in sessions.items():
             session("ROLLBACK" if number == "rolled_back" else "COMMIT")
@@ -226,7 +226,7 @@ class Rows(Case):
         self.wait(lambda: all(len(arrived()) >= 3 for _, arrived in relays))
         for relay, arrived in relays:
             self.stop(relay)
-            self.assertEqual([one["event_no"] for one in arrived()], ["untouched", "later", "rolled_back"])
+            self.assertEqual([one["event_no"] for one in arrived()], ["untouched", "written_later", "rolled_back"])
 
     def test_a_relay_that_takes_over_still_cancels_a_scheduled_event_whose_row_is_deleted(self):
         first, _ = self.start_printing(FILE)

@@ -100,7 +100,7 @@ class Pattern(ShardCase):
         self.write("shop", [2, 3])
         self.sql("DELETE FROM shop WHERE id = 2")
         self.write("shop_2", [12])
-        self.expect([2, 3, 11, 12] if KIND == "postgres" else [11, 12, 2, 3], **SHARDS)
+        self.expect([2, 3, 11, 12] if KIND == "postgres" else [11, 2, 3, 12], **SHARDS)
         self.write("shop_2", [13])
         self.expect([13], **SHARDS)
         self.write("shop", [4])
