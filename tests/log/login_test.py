@@ -21,8 +21,6 @@ SECONDS = float(os.environ.get("WAYBILL_TEST_ROTATE_SECONDS", "0"))
 
 
 class Rotation(Case):
-    urls_serve_stores = True
-
     def setUp(self) -> None:
         super().setUp()
         self.user, self.file, self.written = unique_name(), self.folder / "password", 0
@@ -35,6 +33,7 @@ class Rotation(Case):
         self.change_password("first")
         self.file.write_text("first\n")
         self.login = self.url(self.user, password_file=self.file)
+        self.store_login = self.url(self.user, table="debezium", password_file=self.file)
 
     def change_password(self, password: str) -> None:
         """Changes it on the server only, and cuts the user's connections."""
@@ -86,8 +85,8 @@ class Rotation(Case):
         self.stop(relay)
 
     def test_a_store_rereads_its_password_file_when_the_password_changes(self) -> None:
-        self.waybill("init", "--store", self.login)
-        self.rotate_under("--store", self.login)
+        self.waybill("init", "--store", self.store_login)
+        self.rotate_under("--store", self.store_login)
 
     def test_a_source_rereads_its_password_file_when_the_password_changes(self) -> None:
         self.rotate_under("--from", self.login, "--store", FILE)
@@ -96,8 +95,8 @@ class Rotation(Case):
         self.rotate_under("--from", self.login, "--store", "memory:")
 
     def test_a_store_reruns_its_password_command_when_the_password_changes(self) -> None:
-        self.waybill("init", "--store", self.login)
-        self.rotate_under("--store", self.url(self.user, password_command="cat password"))
+        self.waybill("init", "--store", self.store_login)
+        self.rotate_under("--store", self.url(self.user, table="debezium", password_command="cat password"))
 
     def test_a_source_reruns_its_password_command_when_the_password_changes(self) -> None:
         self.rotate_under("--from", self.url(self.user, password_command="cat password"), "--store", FILE)
