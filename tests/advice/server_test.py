@@ -73,6 +73,8 @@ class OwnServer(Shop):
             restart(cls)
 
     def follow_log(self, **options):
+        if self.kind != "postgres":  # Nothing else orders the rows of Debezium's table there.
+            options["order"] = "id"
         source = changed(self.url if self.login.startswith("sqlite:") else self.login, table="debezium", **options)
         self.login, self.option = f"sqlite:{self.folder}/events.db", ""
         self.configure(f"[[source]]\nurl = {json.dumps(source)}")

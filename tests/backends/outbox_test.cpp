@@ -61,6 +61,12 @@ TEST_CASE_METHOD(OrderService, "outbox: an event can be changed until the instan
   database->exec("COMMIT");
 }
 
+TEST_CASE_METHOD(OrderService, "outbox: a cancel has the write lock before it reads the event and the clock") {
+  database->exec("BEGIN DEFERRED");
+  CHECK(outbox->cancel("none") == ChangeAnswer::unknown);
+  CHECK(sqlite3_txn_state(database->getHandle(), "main") == SQLITE_TXN_WRITE);
+}
+
 TEST_CASE_METHOD(OrderService, "outbox: the order and its event commit together") {
   database->exec("BEGIN IMMEDIATE");
   place("A1");

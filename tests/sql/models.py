@@ -12,6 +12,8 @@ FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
 TESTED_ELSEWHERE = {
     "has_queue_index": "tests/mysql/statements_test.cpp, tests/serve/fan_out_test.py",
     "referring_keys": "tests/backends/foreign_key_test.cpp",
+    "lock_for_writing": "tests/backends/outbox_test.cpp", "forget_locks": "tests/mysql/outbox_changes_test.cpp",
+    "lock_aggregates": "tests/postgres/outbox_changes_test.cpp",
     "old_transactions": "tests/mysql/doctor_test.cpp",
     **dict.fromkeys(["lock_holders", "open_transactions", "stuck_commits"],
                     "tests/mysql/other_sessions_test.cpp, tests/postgres_operation/connecting_test.py"),

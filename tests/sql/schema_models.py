@@ -23,6 +23,8 @@ case("archived_numbers", lambda w: archived(w, [2, 5]), mysql=[], names={"list":
 case("number_of_row", rows(lambda e: e.id == ONE, lambda e: e.event_no), [ONE])
 case("archived_id", rows(lambda e: e.id == ONE, of="archive"), [ONE])
 case("renumber", rows(lambda e: e.id == ONE), ["E5#5", ONE])
+case("change_scheduled", rows(lambda e: e.id == ONE), [CANCELLED, NOW, "why", NOW, ONE])
+case("lock_event", rows(lambda e: e.id == ONE), mysql=[ONE], postgres=[ONE])
 case("set_aside", rows(lambda e: e.id == ONE), ["E5#5", CANCELLED, "why", NOW, ONE])
 case("archive_copy_as", rows(lambda e: e.id == ONE, lambda e: 99), sqlite=[99, "E5#5", NOW, ONE],
      mysql=[99, "E5#5", ONE],
