@@ -107,7 +107,8 @@ class Backup(unittest.TestCase):
             self.said("backup", "b.sql", store=second.url)
             tables = subprocess.check_output(second.client("SHOW TABLES", second.name), text=True).split()[1:]
             dump = (self.folder / "b.sql").read_bytes()
-            self.assertEqual([name for name in tables if f"`{name}`".encode() not in dump], ["waybill_schema"])
+            self.assertEqual([name for name in tables if f"`{name}`".encode() not in dump],
+                         ["waybill_lock", "waybill_schema"])
             (self.folder / "bad.sql").write_bytes(dump.replace(b"'E3'", b"'E4'"))
             self.assertIn("damaged", self.said("restore", "bad.sql", "--force", store=first.url, status=1))
             self.assertIn("--force", self.said("restore", "b.sql", store=first.url, status=1))

@@ -250,7 +250,8 @@ std::string printed_schema(const MysqlOptions& options) {
                               [&](const std::string& script) { return render(script, options); });
   text += render(texts::create_subscription_tables, options) + "\n\n";
   if (options.full_indexes) text += std::string(texts::full_indexes) + "\n";
-  return backends::spaced_out(text);
+  // A script may go through Druid's pool, whose parser refuses the bare word. Both servers read the comment.
+  return backends::spaced_out(backends::replaced_everywhere(std::move(text), "INVISIBLE", "/*! INVISIBLE */"));
 }
 
 /// Returns the script without what would alter the application's tables, and with what `init` records about them.

@@ -137,7 +137,7 @@ std::string render(std::string_view text, const MysqlOptions& options) {
 std::string without_comments(std::string text, bool mariadb) {
   for (const Collation& one : {kBinaryCollation, kDefaultCollation})
     text = replaced_everywhere(std::move(text), one.as_versioned_comments(), mariadb ? one.mariadb : one.mysql);
-  return replaced_everywhere(std::move(text), "/*! INVISIBLE */", "INVISIBLE");
+  return text;
 }
 
 std::string current_schema(const MysqlOptions& options) {

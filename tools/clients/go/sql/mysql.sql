@@ -32,7 +32,7 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     deleted TINYINT NOT NULL DEFAULT 0,
     create_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)),
     update_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)) ON UPDATE CURRENT_TIMESTAMP(6),
-    insert_time DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6) INVISIBLE,
+    insert_time DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6) /*! INVISIBLE */,
     PRIMARY KEY (id),
     UNIQUE KEY uk_event_no (event_no),
     KEY idx_status_retry_time (publish_status, next_retry_time),
