@@ -111,13 +111,24 @@ std::set<Id> ids_with_held_deliveries(Transaction& txn) {
   return found;
 }
 
-/// A delivery's row tells that it is scheduled only by a time in the future, as do all recent rows after the clock was
-/// set back. So no subscription counts more such deliveries than this, and mostly none has to be searched for them.
-std::uint64_t count_scheduled_events(IEventRepository& store) {
-  if (notes::kSubscriptions.read(store).empty()) return 0;
+/// Takes the scheduled deliveries out of `waiting`. A row tells that only by a time in the future, as do all recent
+/// rows after the clock was set back. So no subscription counts more of them than the store has scheduled events, and
+/// without those no row is read. `scheduled` comes in with the deliveries that are not fanned out yet.
+void set_scheduled_deliveries_apart(IEventRepository& store, std::vector<SubscriptionStats>& all) {
+  if (std::all_of(all.begin(), all.end(), [](const SubscriptionStats& one) { return one.waiting == 0; })) return;
   std::uint64_t events = 0;
   for (const auto& [place, count] : store.services().count_scheduled({})) events += count;
-  return events;
+  std::map<std::string, std::uint64_t> stored;
+  if (Catalog catalog; events != 0)
+    read_txn(store, catalog, [&](Transaction& txn) {
+      stored.clear();
+      for (const auto& [id, count] : txn.tables.count_scheduled(txn.now))
+        if (const SubscriptionDefinition* one = txn.catalog.find(id)) stored[one->subscription.name] += count;
+    });
+  for (SubscriptionStats& one : all) {
+    one.scheduled = std::min({one.scheduled + stored[one.subscription.name], one.waiting, events});
+    one.waiting -= one.scheduled;
+  }
 }
 
 }  // namespace
@@ -154,6 +165,7 @@ std::vector<SubscriptionHealth> inspect_subscriptions(IEventRepository& store, c
         }
       });
   if (all.empty()) return all;
+  set_scheduled_deliveries_apart(store_, all);
   const std::vector<Outage> paused = paused_destinations(store);
   for (SubscriptionHealth& one : all) add_outage(paused, one.stats);
   return all;
@@ -207,15 +219,12 @@ std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<
 
 std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
-  const std::uint64_t scheduled_events = count_scheduled_events(store_);
   auto all =
-      collect_in_read_txn<SubscriptionStats>(store_, [&](Transaction& txn, std::vector<SubscriptionStats>& found) {
+      collect_in_read_txn<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
         std::map<Id, std::uint64_t> scheduled;
         const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn, scheduled);
         std::map<Id, Tables::Counts> stored;
         for (const auto& counts : txn.tables.counts()) stored.insert(counts);
-        if (scheduled_events != 0)
-          for (const auto& [id, count] : txn.tables.count_scheduled(txn.now)) scheduled[id] += count;
         txn.load_all_progress();
         for (const SubscriptionDefinition& one : txn.catalog.all()) {
           Tables::Counts counts = stored[one.id];
@@ -235,8 +244,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
           stats.retrying = counts.retrying;
           stats.dead = counts.dead;
           stats.oldest = counts.oldest;
-          stats.scheduled = std::min({scheduled[one.id], stats.waiting, scheduled_events});
-          stats.waiting -= stats.scheduled;
+          stats.scheduled = scheduled[one.id];
         }
       });
   if (all.empty()) return all;

@@ -340,7 +340,8 @@ logs::TableRead::Snapshot PostgresReader::begin_snapshot(const std::string& name
   connection->pipeline().execute(
       "SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = '1h'; "
       "SET LOCAL row_security = off");
-  connection->pipeline().execute("SELECT 1");  // Only a query takes the snapshot, and the log is read up to this moment.
+  // Only a query takes the snapshot, which must not be newer than what is read ahead of the log.
+  connection->pipeline().execute("SELECT 1");
   const int socket = PQsocket(connection->handle());
   return {std::move(connection), socket};
 }
