@@ -88,7 +88,7 @@ TEST_CASE_METHOD(Scheduling, "a scheduled delivery is no backlog before fan-out,
 
   Subscribers subscribers;
   const auto relay = subscribers.relay(*store);
-  REQUIRE(subscriptions.change("audit", [&](Subscription& one) { one.paused.emplace(); }));
+  REQUIRE(subscriptions.change("audit", [&](Subscription& one) { one.paused = Subscription::Pause{}; }));
   (void)subscribers.drain(*relay);
   CHECK(owed_to_subscription() == Owed{0, 3});
 
@@ -108,7 +108,7 @@ TEST_CASE_METHOD(Scheduling, "a scheduled delivery is no backlog before fan-out,
 TEST_CASE_METHOD(Scheduling, "a queued delivery stays in the backlog when the clock is set back",
                  "[scheduled][built-in]") {
   Subscription paused = subscription_named("audit");
-  paused.paused.emplace();
+  paused.paused = Subscription::Pause{};
   REQUIRE(Subscriptions{*store}.add(paused));
   append_many("new", 1, 1);
   Subscribers subscribers;

@@ -18,7 +18,8 @@ import { count, t } from "./texts.js";
  * @typedef {import("./deliveries.js").Attempt & {event_no: ?string, events: number}} Attempt
  * @typedef {{cause: string, events: number, last: string}} Cause
  * @typedef {import("./routes.js").Route & {reasons: import("./reasons.js").Reason[], rate?: string,
- *   delivered_per_minute: number, causes: Cause[], attempts: Attempt[], counted_at: string}} Destination
+ *   delivered_per_minute: number, causes: Cause[], attempts: Attempt[], counted_at: string,
+ *   scheduled: number}} Destination
  * @typedef {{subscriptions: Subscription[], allow_destination?: string[]}} Subscriptions
  * @typedef {{state: import("./routes.js").Route, subscription?: Subscription, allowed: string[]}} Head
  */

@@ -14,7 +14,7 @@ import { count, t } from "./texts.js";
 /**
  * @typedef {{waiting: number, retrying: number, dead: number, oldest_age_s: ?number, delivered: number,
  *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string,
- *   failing_since: ?string, success_percent: ?number, endpoints_paused: number}} Figures
+ *   failing_since: ?string, success_percent: ?number, endpoints_paused: number, scheduled: number}} Figures
  * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures, status?: string,
  *   paused: ?import("./routes.js").Pause} & Record<string, unknown>} Subscription
  * @typedef {(text: string) => void} Done
