@@ -165,7 +165,6 @@ std::vector<SubscriptionHealth> inspect_subscriptions(IEventRepository& store, c
         }
       });
   if (all.empty()) return all;
-  set_scheduled_deliveries_apart(store_, all);
   const std::vector<Outage> paused = paused_destinations(store);
   for (SubscriptionHealth& one : all) add_outage(paused, one.stats);
   return all;
@@ -248,6 +247,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
         }
       });
   if (all.empty()) return all;
+  set_scheduled_deliveries_apart(store_, all);
   const std::vector<Outage> paused = paused_destinations(store_);
   for (SubscriptionStats& one : all) {
     add_outage(paused, one);
