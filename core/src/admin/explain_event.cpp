@@ -118,8 +118,11 @@ void explain_for_route(StoreInspector& inspector, const Event& event, std::vecto
   std::optional<DestinationHealth> destination;
   if (route != nullptr) destination = destination_health_of(*route, 0);
   EventExplainer explainer(inspector, event, std::move(destination));
-  const bool is_held = event.publish_status == Status::in_progress && event.lock_until > inspector.now();
-  if (explainer.explain_own_state() || is_held) return explainer.finish(explanations);
+  if (explainer.explain_own_state()) return explainer.finish(explanations);
+  if (event.publish_status == Status::in_progress && event.lock_until > inspector.now()) {
+    explainer.explain_outage();  // It may be the probe of a destination that is down.
+    return explainer.finish(explanations);
+  }
   if (route != nullptr) {
     if (const std::optional<Event> predecessor = inspector.predecessor_of(event, *route))
       explainer.add(inspector.explain_ordering_wait(*predecessor));
