@@ -12,6 +12,7 @@ waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohma
   endpoint_limits_test.cpp
   fairness_test.cpp
   fencing_test.cpp
+  follower_probe_test.cpp
   janitor_test.cpp
   large_test.cpp
   late_commit_test.cpp
@@ -30,6 +31,7 @@ waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohma
   registry_test.cpp
   rescan_test.cpp
   rollup_test.cpp
+  rounds_test.cpp
   scan_test.cpp
   scheduled_test.cpp
   settle_test.cpp

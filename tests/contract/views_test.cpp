@@ -104,7 +104,7 @@ TEST_CASE_METHOD(Viewing, "send makes a scheduled event due immediately, for its
   Subscribers subscribers;
   const auto relay = subscribers.relay(*store);
   (void)subscribers.drain(*relay);
-  CHECK(totals_of(count_store(*store)).oldest.value_or(now()) >= now());
+  CHECK(longest_wait(count_store(*store)).since.value_or(now()) >= now());
 
   CHECK(send("reminder2").changed == 1);
   CHECK(numbers_of(claim()) == Numbers{"reminder2"});

@@ -52,7 +52,7 @@ TEST_CASE("the default policy begins within a second, and spans more than three 
   CHECK(policy.delay(2, 0) == 750ms);
   CHECK(policy.delay(1'000'000, 0) == 6h);
   CHECK(policy.delay(1, 0.5) == 525ms);
-  CHECK(std::chrono::floor<std::chrono::hours>(policy.total_delay()) == 87h);
+  CHECK(std::chrono::floor<std::chrono::hours>(policy.total_delay(policy.attempt_limit() - 1)) == 87h);
   CHECK(policy.to_string() == "exponential:500ms,1.5,6h;attempts=40");
 }
 
@@ -196,7 +196,7 @@ TEST_CASE("any text is a policy or a clear error") {
 TEST_CASE("a policy may say how many attempts it is made for") {
   const RetryPolicy policy = RetryPolicy::parse("1s,1m;attempts=6;jitter=0");
   CHECK(policy.to_string() == "1s,1m;jitter=0;attempts=6");
-  CHECK(policy.total_delay() == 4min + 1s);
+  CHECK(policy.total_delay(policy.attempt_limit() - 1) == 4min + 1s);
   CHECK(RetryPolicy::parse("1s;attempts=1").attempt_limit() == 1);
   CHECK(RetryPolicy::parse("1s").attempt_limit() == kDefaultAttempts);
   for (const char* wrong : {"1s;attempts=", "1s;attempts=0", "1s;attempts=10001", "1s;attempts=6;attempts=7", "1s;"})

@@ -102,14 +102,18 @@ TEST_CASE_METHOD(ClaimCost,
   }
   const auto failing = random() % 101;
   const std::size_t in_time = random() % 3 == 0 ? 1 + random() % 5 : 100;
-  std::map<std::string, std::int64_t> last;
+  std::map<std::string, std::int64_t> last_delivered;
+  std::size_t tries = 0;
   destination->answer = [&](auto events) {
     std::size_t tried = 0;
     return answer_each(events, [&](const Event& event) {
       if (++tried > in_time) return Outcome::not_attempted("no time");
-      if (ordered && std::exchange(last[event.aggregate_id], event.id) > event.id) FAIL_CHECK("out of order");
-      if (random() % 100 >= failing) return Outcome::delivered();
-      return random() % 2 == 0 ? Outcome::rejected("400") : Outcome::retry("500");
+      // A follower that was tried behind a failing event has spent no attempt, but its claim was not wasted.
+      ++tries;
+      if (ordered && last_delivered[event.aggregate_id] > event.id) FAIL_CHECK("out of order");
+      if (random() % 100 < failing) return random() % 2 == 0 ? Outcome::rejected("400") : Outcome::retry("500");
+      last_delivered[event.aggregate_id] = event.id;
+      return Outcome::delivered();
     });
   };
   std::vector<Route> routes;
@@ -119,7 +123,7 @@ TEST_CASE_METHOD(ClaimCost,
   Relay relay = make_relay(std::move(routes));
   work_off(relay);
   CHECK(store->backlog().depth() == 0);
-  CHECK(claims <= attempts * 3 / 2 + options.claim.limit);
+  CHECK(claims <= tries * 3 / 2 + options.claim.limit);
 }
 
 TEST_CASE_METHOD(ClaimCost,

@@ -182,20 +182,30 @@ TEST_CASE_METHOD(Probed, "a poison event among good ones is tried 40 times over 
   run_among_good_events(40, 250ms);
   run_for(72h);
   CHECK_FALSE(is_dead(get("bad")));
-  run_for(24h);
+  run_among_good_events(24, 1h);
   CHECK(get("bad").retry_count == get("bad").max_retry_count);
   CHECK(tries_of("bad") == 40);
 }
 
-TEST_CASE_METHOD(Probed, "setting the clock forward does not use up the attempts of the only pending event") {
+TEST_CASE_METHOD(Probed, "a poison event keeps its last attempt until another event has arrived") {
+  append({"bad"});
+  run_among_good_events(40, 250ms);
+  run_for(10 * 24h);
+  CHECK(get("bad").retry_count == 39);
+  CHECK(tries_of("bad") < 70);
+  run_among_good_events(7, 1h);
+  CHECK(is_dead(get("bad")));
+}
+
+TEST_CASE_METHOD(Probed, "no outage and no step of the clock uses up the attempts of the only pending event") {
   append({"bad"});
   run_for(1min);
   clock->advance(24h * 365);
   run_for(72h);
   CHECK(get("bad").retry_count == 1);
   restart(*store);
-  run_for(24h);
-  CHECK(is_dead(get("bad")));
+  run_for(48h);
+  CHECK(get("bad").retry_count == 1);
 }
 
 TEST_CASE_METHOD(Probed,

@@ -151,18 +151,18 @@ TEST_CASE_METHOD(Checking, "write-once delivery records never hide the age of an
   CHECK(count_store(*store).backlog.oldest <= kNow + 1min);
 }
 
-TEST_CASE("the totals name the subscription with the oldest backlog, unless the outbox's backlog is older") {
+TEST_CASE("the longest wait names the subscription with the oldest backlog, unless the outbox's backlog is older") {
   StoreCounts counts;
   counts.subscriptions = {waiting_since("idle", {})};
-  CHECK(totals_of(counts).oldest_of.empty());
+  CHECK(longest_wait(counts).subscription.empty());
 
   counts.subscriptions = {waiting_since("slow", kNow - 1h), waiting_since("idle", {}), waiting_since("quick", kNow)};
-  CHECK(totals_of(counts).oldest == kNow - 1h);
-  CHECK(totals_of(counts).oldest_of == "slow");
+  CHECK(longest_wait(counts).since == kNow - 1h);
+  CHECK(longest_wait(counts).subscription == "slow");
 
   counts.backlog.oldest = kNow - 2h;
-  CHECK(totals_of(counts).oldest == kNow - 2h);
-  CHECK(totals_of(counts).oldest_of.empty());
+  CHECK(longest_wait(counts).since == kNow - 2h);
+  CHECK(longest_wait(counts).subscription.empty());
 }
 
 TEST_CASE_METHOD(Checking,

@@ -35,6 +35,10 @@ struct Account {
   bool archived{false};
   bool reached{false};  ///< its destination has had it
   bool excused{false};  ///< later ones of its aggregate did not have to wait for it at some time
+  /// The time of the claim in which it last failed, if that lets its followers be tried.
+  std::optional<Timestamp> failed_in_claim{};
+  /// The last such claim in which a follower was then delivered.
+  std::optional<Timestamp> passed_in_claim{};
   std::int64_t passed_by{
       0};  ///< The last event of its aggregate that was taken while this one was scheduled for later.
 

@@ -107,7 +107,9 @@ class Auditor {
     std::optional<Outcome> outcome;
     std::uint64_t disturbances{0};  ///< of the clock, when the event was first offered
     Timestamp at{};
-    int offers{0};    ///< after the first with less than the whole time
+    std::optional<Timestamp> claimed{};  ///< Set with the outcome.
+    bool follows_failure{false};         ///< It was sent right after an earlier event of its aggregate had failed.
+    int offers{0};                       ///< after the first with less than the whole time
     int failures{0};  ///< The event had so many failures before. Only write-once histories keep the count.
   };
   using Claim = std::tuple<std::int64_t, std::int32_t, std::string>;  ///< A claim is the id, the version and the owner.

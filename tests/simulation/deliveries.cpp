@@ -36,7 +36,7 @@ void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now)
                                   .event_no = event.event_no,
                                   .topic = topic,
                                   .line = &lines_[{plan.is_subscription ? at : 0, event.aggregate_id}],
-                                  .is_bad = plan.receiver.when_bad && event.aggregate_id.starts_with(kBadAggregate),
+                                  .is_bad = plan.receiver.when_bad && scenario.is_bad(event),
                                   .is_cancelled_when_dead = event.event_type == kCancelledType,
                                   .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
     one.not_before = one.due;
@@ -139,8 +139,23 @@ void Deliveries::begun(Owed& one) {
   update_first(*one.line);
 }
 
+// The event has arrived right after earlier ones of its aggregate have failed, so those may die.
+void Deliveries::pass_failed_events(Owed& one, const Event& event) {
+  for (const auto& [id, earlier] : one.line->events) {
+    if (id >= one.id) return;
+    if (earlier->may_be_skipped || earlier->failed_in_claim != event.last_publish_time) continue;
+    demand(elapsed() - *first_failure_at_ >= 8min || world_.clock->disturbances() != 0, "passed",
+           [&, &head = *earlier] {
+             return one.event_no + " has passed " + head.event_no + " within minutes of the first failure";
+           });
+    earlier->may_be_skipped = true;
+    world_.history.count("failing event passed");
+  }
+}
+
 void Deliveries::arrived(Owed& one, const Event& event) {
   one.has_arrived = true;
+  pass_failed_events(one, event);
   const Scenario& scenario = world_.scenario;
   if (!scenario.destinations[one.destination].is_subscription || scenario.ordering == Ordering::none) return;
   for (const auto& [id, earlier] : one.line->events) {
@@ -161,6 +176,11 @@ void Deliveries::ended(Owed& one, const Event& event, const Outcome& outcome, Du
   const bool is_last = outcome.kind == Outcome::Kind::retry && event.retry_count + 1 >= event.max_retry_count;
   const bool is_fatal = outcome.kind == Outcome::Kind::rejected || is_last;
   one.is_delivered = one.is_delivered || outcome.kind == Outcome::Kind::delivered;
+  one.failed_in_claim.reset();
+  if (!is_fatal && lets_followers_be_tried(scenario, event, outcome)) {
+    one.failed_in_claim = event.last_publish_time;
+    first_failure_at_ = first_failure_at_.value_or(elapsed());
+  }
   // The answer that kills an event lets its followers go, before it is recorded.
   one.may_be_skipped = one.may_be_skipped || (is_fatal && scenario.dead_head == DeadHead::skip);
   one.not_before = one.is_delivered || is_fatal ? std::nullopt : std::optional(elapsed() + wait);

@@ -46,6 +46,8 @@ struct Owed {
   bool has_arrived{false};
   bool is_delivered{false};    ///< A relay has heard that it has arrived.
   bool may_be_skipped{false};  ///< It has been dead or cancelled, so that later events need not wait for it.
+  std::optional<Timestamp>
+      failed_in_claim{};  ///< The time of the claim in which it last failed, if that lets its followers be tried.
 };
 
 /// It sees appends, and the beginning and end of each delivery. What else can end a delivery, such as a cancellation,
@@ -82,12 +84,14 @@ class Deliveries {
   enum class Stored { open, dead, given_up, delivered };
   [[nodiscard]] Stored stored_state(const Owed& one);
   void set_ready(Owed& one, std::optional<Duration> ready);
+  void pass_failed_events(Owed& one, const Event& event);
   void leave_line(Owed& one);
   void await_turn(Owed& one, Timestamp created, std::optional<Timestamp> due);
   void join_line(Owed& one, Duration since);
   void update_first(Line& line, Duration since = elapsed());
 
   World& world_;
+  std::optional<Duration> first_failure_at_;
   std::map<std::pair<std::size_t, std::int64_t>, Owed> all_;  ///< The key is the destination and the id.
   /// Routes keep an aggregate's order together, and each subscription by itself.
   std::map<std::pair<std::size_t, std::string>, Line> lines_;

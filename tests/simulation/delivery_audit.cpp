@@ -54,6 +54,8 @@ void Auditor::reached(const Event& event) {
   if (account == nullptr) return;  // a stale owner delivers what others have settled, and an operator purged
   account->reached = true;
   if (scenario_.ordering == Ordering::none) return;
+  for (const auto& [id, mate] : accounts_.beside(*account))
+    if (id < event.id && mate->failed_in_claim == event.last_publish_time) mate->excused = true;
   const Account* earlier = accounts_.find_before(
       *account, [&](const Account& one) { return !one.reached && !one.excused && one.passed_by < event.id; });
   demand(earlier == nullptr, "delivery order",
@@ -69,7 +71,16 @@ void Auditor::answered(const Event& event, const Outcome& outcome, Timestamp now
                      (outcome.kind == Outcome::Kind::retry && event.retry_count + 1 >= event.max_retry_count);
   Account* account = accounts_.find(event.id);
   if (account != nullptr && fatal && scenario_.dead_head == DeadHead::skip) account->excused = true;
-  if (account != nullptr && outcome.kind == Outcome::Kind::delivered) account->acknowledged = true;
+  if (account == nullptr) return;
+  if (outcome.kind == Outcome::Kind::delivered) account->acknowledged = true;
+  attempt.claimed = event.last_publish_time;
+  account->failed_in_claim = lets_followers_be_tried(scenario_, event, outcome) ? attempt.claimed : std::nullopt;
+  for (const auto& [id, mate] : accounts_.beside(*account)) {
+    if (id >= event.id) break;
+    if (mate->failed_in_claim != attempt.claimed) continue;
+    attempt.follows_failure = true;
+    if (outcome.kind == Outcome::Kind::delivered) mate->passed_in_claim = attempt.claimed;
+  }
 }
 
 // For an answer that may be about the receiver as well as about the event, and for an address that is paused, the relay
@@ -86,10 +97,14 @@ void Auditor::check_outcome(const Settlement& settlement, const Account* account
     demand(found != attempts_.end(), "outcome", [] { return "a relay settles what it never claimed"; });
     const Attempt& attempt = found->second;
     const Command due = command_for(attempt.outcome);
-    const bool may_be_spared = due == Command::fail && attempt.offers > 1;
+    const bool may_be_spared = due == Command::fail && (attempt.offers > 1 || attempt.follows_failure);
+    const bool is_passed = account != nullptr && attempt.claimed && account->passed_in_claim == attempt.claimed;
     const bool may_be_blamed = attempt.outcome && attempt.outcome->in_doubt;
     const bool is_allowed = settlement.command == due || (may_be_spared && settlement.command == Command::release) ||
-                            (may_be_blamed && settlement.command == Command::fail);
+                            (may_be_blamed && settlement.command == Command::fail) ||
+                            (is_passed && settlement.command == Command::reject);
+    demand(!is_passed || settlement.command == Command::reject || !settlement.next_retry_time, "outcome",
+           [&] { return account->given.event_no + " was passed by a later event, and is to be sent again"; });
     demand(is_allowed, "outcome", [&] {
       return "event " + std::to_string(settlement.token.id) + " was " +
              (attempt.outcome ? "answered" : "never offered") + ", and " + settlement.token.owner + " records " +

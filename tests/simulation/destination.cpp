@@ -67,8 +67,8 @@ void Destination::begin(Link& link, const Event& event, Duration budget) {
 }
 
 Answer Destination::request(Link& link, const Event& event, Duration timeout) {
-  const Answer answer = receiver_.answer(
-      {event.topic.value_or(""), event.aggregate_id.starts_with(kBadAggregate), link.process.relay, timeout});
+  const Answer answer =
+      receiver_.answer({event.topic.value_or(""), world_.scenario.is_bad(event), link.process.relay, timeout});
   link.answers[event.id] = answer;
   ++world_.requests;
   world_.history.count(kCauses[static_cast<std::size_t>(answer.cause)]);

@@ -34,6 +34,7 @@ void set_up_store(World& world) {
     if (scenario.is_tuned()) {
       one.retry = kRetry;
       one.breaker = kBreaker;
+      one.every = scenario.every;
     }
     (void)Subscriptions(*world.rows).add(one);
   }
@@ -56,6 +57,7 @@ class Director {
   void run() {
     play_trouble();
     if (scenario_.awaits_deaths) await_deaths();
+    if (scenario_.has_bad_readings) await_good_readings();
     judge_trouble();
     end_trouble();
     drain();
@@ -160,11 +162,21 @@ class Director {
     for (Producer& producer : producers_) producer.append_last();
   }
 
+  void await_good_readings() {
+    const auto is_missing = [](const auto& entry) { return !entry.second.is_bad && !entry.second.has_arrived; };
+    await(3h, "silenced", "a good event waits behind a bad one for hours",
+          [&] { return std::ranges::none_of(world_.deliveries.all(), is_missing); });
+  }
+
+  // Only another event's arrival shows that an event is bad, so one comes every few hours.
   void await_deaths() {
     for (auto& [key, one] : world_.deliveries.all()) {
       const auto& line = one.line->events;
       if (!one.is_bad || one.requests == 0 || line.empty() || line.begin()->second != &one) continue;
-      while (!world_.deliveries.is_dead(one) && elapsed() < scenario_.length() + 8 * 24h) rest(10min);
+      for (int turn = 0; !world_.deliveries.is_dead(one) && elapsed() < scenario_.length() + 8 * 24h; ++turn) {
+        if (turn % 18 == 0) producers_.front().append_last();
+        rest(10min);
+      }
       const bool is_in_time = world_.deliveries.is_dead(one) && elapsed() - one.first_begun >= 3 * 24h;
       world_.history.count("death awaited");
       return world_.expect(is_in_time, "dies", key.first, [&, &bad = one] {

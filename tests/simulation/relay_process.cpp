@@ -43,7 +43,7 @@ ServiceOptions RelayProcess::options(Process& process) const {
   for (const DestinationPlan& plan : std::span(scenario.destinations).first(scenario.routes))
     served.routes.push_back({.pattern = RoutePattern::parse(plan.topics),
                              .url = url_of(plan),
-                             .policy = {.breaker = scenario.is_tuned() ? kBreaker : ""},
+                             .policy = {.breaker = scenario.is_tuned() ? kBreaker : "", .every = scenario.every},
                              .label = plan.name});
   ServiceOptions options{.stores = {std::move(served)},
                          .maintenance = {.every = 0s},  // That is the operator's part.

@@ -106,6 +106,14 @@ void draw_incidents(Scenario& one, Chance& chance) {
   if (one.awaits_deaths || one.length() > 1h) one.poll = one.recovery_interval = 10s;
 }
 
+bool can_pass_bad_readings(const Scenario& one) {
+  const DestinationPlan& plan = one.destinations.front();
+  const std::optional<Failure>& when_bad = plan.receiver.when_bad;
+  const bool is_plain = when_bad && !when_bad->retry_after && (when_bad->status == 500 || when_bad->status == 502);
+  return is_plain && one.setup == Setup::device && one.destinations.size() == 1 && !plan.has_endpoints &&
+         !one.has_faults() && !one.has_operator && !one.awaits_deaths && one.traffic.events <= 300;
+}
+
 void describe_faults(const Faults& faults, std::ostream& text) {
   const std::pair<const char*, int> rates[]{{"busy", faults.busy},
                                             {"full", faults.full},
@@ -136,6 +144,8 @@ Scenario Scenario::draw(std::uint64_t seed, int load) {
   draw_destinations(one, chance);
   draw_incidents(one, chance);
   one.changes_timeouts = one.traffic.delayed != 0 && chance.permille(400);
+  one.has_bad_readings = can_pass_bad_readings(one) && chance.permille(500);
+  if (one.is_tuned() && chance.permille(150)) one.every = chance.one_of({2s, 20s});
   return one;
 }
 
@@ -158,6 +168,7 @@ std::string Scenario::to_string() const {
        << (names_repeat ? ", names repeat" : "") << (overlap ? ", overlap" : "") << (partitions ? ", partitions" : "")
        << (purge_at_once ? ", purge at once" : "") << (has_operator ? ", an operator" : "")
        << (changes_timeouts ? ", timeouts are changed" : "") << (awaits_deaths ? ", until bad events die" : "")
+       << (has_bad_readings ? ", bad readings" : "") << (every ? ", every " + format_duration(*every) : "")
        << ", a transaction takes " << format_duration(store_takes);
   if (max_events != 0)
     text << ", at most " << max_events << " events, " << (drop_oldest ? "oldest dropped" : "refused");

@@ -9,6 +9,7 @@
 #include "simulation/receiver.hpp"
 #include "simulation/traffic.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/transport.hpp"
 
 namespace waybill::simulation {
 
@@ -93,7 +94,9 @@ struct Scenario {
   std::vector<DestinationPlan> destinations{};  ///< The routes come first.
   Faults faults{};
   std::vector<Restart> restarts{};
-  bool awaits_deaths{false};  ///< The history goes on for days, until the bad events have died.
+  bool awaits_deaths{false};        ///< The history goes on for days, until the bad events have died.
+  bool has_bad_readings{false};     ///< Single events of good aggregates are bad too, and must not silence those.
+  std::optional<Duration> every{};  ///< All destinations rest for so long between their rounds.
 
   [[nodiscard]] static Scenario draw(std::uint64_t seed, int load = kUsualLoad);
   [[nodiscard]] std::string to_string() const;
@@ -101,6 +104,9 @@ struct Scenario {
   [[nodiscard]] bool is_tuned() const { return setup == Setup::tuned; }
   [[nodiscard]] bool has_faults() const { return faults != Faults{}; }
   [[nodiscard]] bool has_subscriptions() const { return destinations.size() > routes; }
+  [[nodiscard]] bool is_bad(const EventContent& event) const {
+    return event.aggregate_id.starts_with(kBadAggregate) || (has_bad_readings && event.event_no.ends_with('7'));
+  }
   /// With two routes, the first has the topic `alpha`.
   [[nodiscard]] std::size_t route_of(std::string_view topic) const { return routes > 1 && topic != "alpha" ? 1 : 0; }
   /// Returns when the traffic and all outages are over.
@@ -109,6 +115,14 @@ struct Scenario {
 
 /// Events of this type are cancelled when they are dead; `NOTE_VITAL` would be, too, but is critical.
 inline constexpr const char* kCancelledType = "NOTE";
+
+/// Returns whether later events of its aggregate may be sent right after this outcome, to see whose fault it is.
+[[nodiscard]] inline bool lets_followers_be_tried(const Scenario& scenario, const Event& event,
+                                                  const Outcome& outcome) {
+  const bool is_failure = outcome.kind == Outcome::Kind::retry || (outcome.in_doubt && !outcome.never_counts);
+  return is_failure && !outcome.retry_after && scenario.ordering == Ordering::aggregate &&
+         (scenario.dead_head == DeadHead::skip || event.event_type == kCancelledType);
+}
 
 /// The retry policy and the breaker of tuned relays, as both they and the auditor know them.
 inline constexpr std::chrono::seconds kRetryDelays[]{1s, 4s, 15s};

@@ -75,6 +75,16 @@ TEST_CASE("every trouble of receivers comes up in many histories, and breaks no 
                            "delivered, answer lost", "several slots in use", "kill", "restart", "rows written once"});
 }
 
+TEST_CASE("bad readings silence no aggregate of a device") {
+  const auto is_wanted = [](const Scenario& one) { return one.has_bad_readings && is_short(one); };
+  check_came_up(require_right(test_rounds(15), memory_store(), is_wanted, 50), {"failing event passed"});
+}
+
+TEST_CASE("every promise holds while destinations send in rounds") {
+  const auto is_wanted = [](const Scenario& one) { return one.every && is_short(one); };
+  (void)require_right(test_rounds(50), memory_store(), is_wanted, 50);
+}
+
 TEST_CASE("every promise holds in histories on SQLite") { (void)require_right(5, sqlite_store(), is_short, 20); }
 
 TEST_CASE("every promise holds in many histories on SQLite", "[slow]") {

@@ -40,7 +40,8 @@ WindowJudge::WindowJudge(World& world, std::size_t destination, const std::list<
       record_bound_(bound_to_record(world)),
       begin_bound_(bound_to_begin(world)),
       ahead_bound_(bound_to_take_ahead(world.scenario, plan_)),
-      is_judging_(!plan_.is_subscription && plan_.slots != 0 && world.scenario.batch >= plan_.slots),
+      is_judging_(!plan_.is_subscription && plan_.slots != 0 && world.scenario.batch >= plan_.slots &&
+                  !world.scenario.every),
       // A receiver with a capacity is right to see free slots. The FlowJudge checks how much of it is used.
       may_hold_back_(plan_.receiver.capacity.kind != Capacity::Kind::unlimited) {}
 

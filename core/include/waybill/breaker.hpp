@@ -29,10 +29,10 @@ struct FailureRun {
   /// Pauses grow from this time. Then the destination went down, or an event joined the run before it was failing.
   Timestamp joined{};
   bool is_failing{false};
-  /// Probes have failed in so many hours since the last event joined. They are counted one by one, so that a step of
-  /// the clock or a stop of all relays adds one at most.
-  std::uint32_t hours{0};
-  Timestamp hour_began{};
+  /// Events have failed in so many periods of two minutes, which says when later events of their aggregates are tried.
+  /// Periods are counted one by one, so that a step of the clock or a stop of all relays adds one at most.
+  std::uint32_t periods{0};
+  Timestamp period_began{};
 
   /// Adds what another relay knows of the same run.
   void merge(const FailureRun& other) noexcept;

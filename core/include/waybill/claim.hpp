@@ -46,6 +46,8 @@ struct ClaimRequest {
   bool newest_first{false};
   /// Unless it is 0, the retries are the newest one and others that this seed draws, instead of those due longest.
   std::uint64_t probe_seed{0};
+  /// A retry must bring the later events of its aggregate along, which a write-once connection otherwise leaves out.
+  bool needs_followers{false};
 };
 
 /// How many places of a claim are kept for due retries and for due scheduled events. A claim looks at retries up to

@@ -52,6 +52,8 @@ class Gate {
     [[nodiscard]] bool doubts_oldest() const noexcept { return doubts_oldest_; }
     /// The retries are a round of probes; see ClaimRequest::probe_seed.
     [[nodiscard]] bool has_probes() const noexcept { return has_probes_; }
+    /// Call it if the claim has brought fewer events than it could, and the store has no more; see rest_after().
+    void note_nothing_left() noexcept { is_nothing_left_ = true; }
     /// No more than so many will go: the rest is given back now.
     void reduce(std::size_t events) noexcept;
 
@@ -63,6 +65,9 @@ class Gate {
     bool single_{false};
     bool doubts_oldest_{false};
     bool has_probes_{false};
+    bool was_alone_{false};  ///< No other pass was open when it was given.
+    bool is_nothing_left_{false};
+    bool has_begun_rest_{false};
     std::shared_ptr<const EndpointLimits> endpoints_;
     std::shared_ptr<const RetryLimits> retries_;
   };
@@ -110,7 +115,13 @@ class Gate {
   void set_probe_interval(Duration interval) noexcept { probe_interval_ = interval; }
   [[nodiscard]] Duration probe_interval() const noexcept { return probe_interval_; }
   [[nodiscard]] Tally tally() const;
-  /// A destination that is down, and each such endpoint, may be probed now.
+  /// Once all that is due has been sent, nothing is admitted for so long; see DeliveryPolicy::every. Call it before the
+  /// gate is used. Like a pause, a rest holds for this gate alone.
+  void set_rest_length(Duration length) noexcept { rest_length_ = length; }
+  [[nodiscard]] bool is_resting(Timestamp now);
+  /// No rest lasts beyond this time, at which a retry is due. A time in the past ends the present rest.
+  void end_rest_by(Timestamp due);
+  /// A rest ends, and a destination that is down, and each such endpoint, may be probed now.
   void try_now(Timestamp now);
 
   /// When the gate may admit more; `now`: at once, or it is paused and time changes nothing.
@@ -130,9 +141,16 @@ class Gate {
   /// Returns a pass for at most `most` events, for a worker that holds `use` already. It is for none while the
   /// destination is paused, is down, is being tried by another worker, or has had all that its rate allows.
   [[nodiscard]] Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
+  /// Begins a rest if the events of this pass are the last that are due. It ends again if any of them is not sent.
+  void rest_after(Pass& pass, std::span<const Event> events, Timestamp now);
   /// For an event that may crash the relay: the next few passes are for one event, and one worker at a time. Returns
   /// whether this pass has the gate to itself.
   [[nodiscard]] bool isolate(Pass& pass, Timestamp now);
+  /// Returns 0 unless later events of its aggregate must be tried if this one fails again. See FlowControl.
+  [[nodiscard]] unsigned follower_probe_scale(const Event& event, const RetryPolicy& retry) const;
+  void note_follower_probe(const Event& event, Timestamp now);
+  /// A later event of its aggregate has arrived at the flow control's `time`, and so has shown this one to be bad.
+  void note_bad_event(const Event& event, Timestamp time);
   /// What a worker must know in order to size its claims.
   struct Limits {
     std::size_t concurrency;  ///< The most deliveries under way.
@@ -190,10 +208,15 @@ class Gate {
   [[nodiscard]] std::optional<Timestamp> probe_interval_end(Timestamp time) const noexcept;
   [[nodiscard]] Timestamp next_admission_time(Timestamp time);
 
-  std::shared_ptr<Shared> shared_;  ///< Its mutex also guards the next three members.
+  std::shared_ptr<Shared> shared_;  ///< Its mutex also guards the members up to `hanging_deliveries_`.
   Duration clock_offset_{0};        ///< How far the flow control's time is ahead of this store's.
   bool was_last_batch_refused_{false};
+  std::size_t open_pass_count_{0};
+  bool has_sent_since_rest_{false};
+  Timestamp rest_end_{};        ///< In the flow control's time, like the next one.
+  Timestamp next_retry_due_{};  ///< The earliest time of end_rest_by() that has not come yet.
   std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries_;
+  Duration rest_length_{0};
   std::atomic<bool> paused_{false};
   std::atomic<bool> paused_by_operator_{false};
   std::atomic<bool> stands_by_{false};

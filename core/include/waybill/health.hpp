@@ -71,6 +71,7 @@ struct DestinationHealth {
   std::string oldest_event{};         ///< The number of the event that has waited so long, if it is a route's.
   std::uint64_t expired{0};           ///< The number of events or deliveries that have expired by its max_age.
   std::uint64_t scheduled{0};         ///< The number of events or deliveries that are scheduled for later.
+  Duration every{0};                  ///< It rests for so long between its rounds, which adds to all limits of age.
 };
 /// Returns the enumerator's name.
 [[nodiscard]] std::string_view to_string(DestinationHealth::Status status) noexcept;
@@ -108,6 +109,7 @@ struct Problem {
     in_progress,     ///< A relay is delivering the event.
     partition,       ///< Only the relay that holds the event's partition takes it.
     rate,            ///< The destination takes events no faster than its rate.
+    resting,         ///< The destination sends in rounds, and the event waits for the next one.
     queued,          ///< The event is due, and nothing else is known to hold it.
   };
   Kind kind{Kind::down};
@@ -172,11 +174,17 @@ struct StoreHealth {
 struct StoreTotals {
   std::uint64_t backlog{0};
   std::uint64_t dead{0};
-  std::optional<Timestamp> oldest{};  ///< The oldest of the backlog has waited since then.
-  std::string oldest_of{};            ///< The subscription that the oldest waits for, if the oldest is a delivery.
-  std::uint64_t scheduled{0};         ///< These are scheduled for later, and no part of `backlog`.
+  std::uint64_t scheduled{0};  ///< These are scheduled for later, and no part of `backlog`.
 };
 [[nodiscard]] StoreTotals totals_of(const StoreCounts& counts);
+
+/// Describes the event or delivery that has waited longest beyond the rest of its destination.
+struct LongestWait {
+  std::optional<Timestamp> since{};  ///< The time is empty if nothing waits.
+  Duration every{0};                 ///< See DestinationHealth::every.
+  std::string subscription{};        ///< The name is empty for an event on a route.
+};
+[[nodiscard]] LongestWait longest_wait(const StoreCounts& counts, std::span<const DestinationHealth> routes = {});
 
 /// Returns advice on how to fix a destination that has failed with this error.
 [[nodiscard]] std::string_view cure_for(std::string_view error);

@@ -134,7 +134,8 @@ class Relay {
   [[nodiscard]] bool deliver(Duration wait);
   /// Returns in how long the window needs a step, whatever the store does; nullopt: not before `on_outcomes`.
   [[nodiscard]] std::optional<Duration> step_due_in();
-  /// For a drain: the next steps look wherever an event may have been overlooked, and say `more` until they have.
+  /// For a drain: the next steps look wherever an event may have been overlooked, and say `more` until they have. It
+  /// also ends the routes' rests.
   void look_everywhere() noexcept;
 
   [[nodiscard]] InFlight& in_flight() noexcept;

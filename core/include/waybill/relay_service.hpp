@@ -108,8 +108,9 @@ struct ServiceOptions {
   std::vector<std::string> named{};
   /// See RunnerOptions::idle_poll. The store's rule sets it, unless `poll` or `recovery` is given.
   Duration idle_poll{0};
-  /// It is for the routes that have none of their own, and does not apply to subscriptions or their route.
+  // These two are for the routes that have none of their own, and do not apply to subscriptions or their route.
   std::optional<Duration> max_age{};
+  std::optional<Duration> every{};  ///< See DeliveryPolicy::every.
 };
 
 /// How a service opens destinations. builtin_connectors() (waybill/transports/connectors.hpp) gives the usual ones.

@@ -37,8 +37,8 @@ class RetryPolicy {
   [[nodiscard]] std::int32_t attempts() const noexcept { return attempts_; }
   /// Returns how many attempts an event gets whose `max_retry_count` is kDefaultAttempts.
   [[nodiscard]] std::int32_t attempt_limit() const noexcept { return attempts_ != 0 ? attempts_ : kDefaultAttempts; }
-  /// Returns the time from the first of those attempts to the last, without jitter.
-  [[nodiscard]] Duration total_delay() const;
+  /// Returns the sum of the delays after the first so many failures, without jitter.
+  [[nodiscard]] Duration total_delay(int failures) const;
 
   [[nodiscard]] std::string to_string() const;
 

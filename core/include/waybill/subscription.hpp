@@ -71,6 +71,7 @@ struct Subscription {
   std::optional<Pause> paused{};  ///< The pause is set while an operator has paused the subscription.
   /// A destination that has been down for so long is paused until it is back (outage.hpp). If unset, it never is.
   std::optional<Duration> pause_after{};
+  std::optional<Duration> every{};  ///< When all that is due has been sent, the subscription rests for so long.
 
   [[nodiscard]] bool is_webhook() const noexcept;
   /// Returns the secrets that sign at the time `now`, the current one first.

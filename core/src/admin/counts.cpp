@@ -219,16 +219,28 @@ std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const Rou
 }
 
 StoreTotals totals_of(const StoreCounts& counts) {
-  StoreTotals totals{counts.backlog.depth(), counts.stats.dead, counts.backlog.oldest, {}, counts.backlog.scheduled};
+  StoreTotals totals{counts.backlog.depth(), counts.stats.dead, counts.backlog.scheduled};
   for (const SubscriptionStats& one : counts.subscriptions) {
     totals.backlog += one.waiting + one.retrying;
     totals.dead += one.dead;
     totals.scheduled += one.scheduled;
-    if (!one.oldest || (totals.oldest && *totals.oldest <= *one.oldest)) continue;
-    totals.oldest = one.oldest;
-    totals.oldest_of = one.subscription.name;
   }
   return totals;
+}
+
+// Only the front of the backlog is known by route. The store's oldest event may lie beyond that, and then gets the
+// longest rest of any route.
+LongestWait longest_wait(const StoreCounts& counts, std::span<const DestinationHealth> routes) {
+  LongestWait longest{counts.backlog.oldest};
+  for (const DestinationHealth& route : routes) longest.every = std::max(longest.every, route.every);
+  const auto consider = [&](std::optional<Timestamp> since, Duration every, const std::string& subscription) {
+    if (since && (!longest.since || *since + every < *longest.since + longest.every))
+      longest = {since, every, subscription};
+  };
+  for (const DestinationHealth& route : routes) consider(route.oldest, route.every, {});
+  for (const SubscriptionStats& one : counts.subscriptions)
+    consider(one.oldest, one.subscription.every.value_or(Duration{0}), one.subscription.name);
+  return longest;
 }
 
 }  // namespace waybill

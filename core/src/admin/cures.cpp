@@ -118,6 +118,7 @@ class AdviceWriter {
         return advice_for_retention();
       case rate:
         return "raise its rate if the destination can take more";
+      case resting:
       case table:
       case lost:
       case in_progress:

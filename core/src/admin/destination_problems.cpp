@@ -29,6 +29,7 @@ DestinationHealth destination_health_of(RouteState route, std::uint64_t backlog)
       route.paused};
   if (route.target().find(':') == std::string::npos) one.label = route.target();
   one.rate = route.rate;
+  one.every = route.every;
   one.expired = route.expired;
   return with_derived_status(std::move(one));
 }
@@ -83,6 +84,15 @@ std::optional<Problem> explain_rate_limit(const DestinationHealth& one, bool is_
   return rate;
 } catch (const ConfigError&) {
   return std::nullopt;  // A later release has recorded the rate in a syntax that this one can't read.
+}
+
+std::optional<Problem> explain_rest(const DestinationHealth& one) {
+  if (one.every == Duration{0} || one.status != DestinationHealth::Status::up) return std::nullopt;
+  Problem rest{Problem::Kind::resting, one.name, one};
+  (one.is_subscription ? rest.deliveries : rest.events) = one.backlog;
+  rest.reason = format_duration(one.every);
+  rest.detail = destination_title(one) + " sends in rounds, every " + rest.reason;
+  return rest;
 }
 
 }  // namespace waybill::admin

@@ -96,6 +96,7 @@ class EventExplainer {
                                         : ""));
       std::rotate(explanations_.begin(), explanations_.end() - 1, explanations_.end());
       if (destination_) add(explain_rate_limit(*destination_, true));
+      if (destination_) add(explain_rest(*destination_));
     }
     explanations.insert(explanations.end(), explanations_.begin(), explanations_.end());
   }

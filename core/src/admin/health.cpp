@@ -177,11 +177,11 @@ std::string_view to_string(DestinationStatus status) noexcept {
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
-  constexpr std::array kNames{"no_relay",       "relay_lost",     "down",           "paused",    "dead",
-                              "source_failing", "source_lagging", "relay_conflict", "blocked",   "stale_lease",
-                              "no_route",       "table",          "lost",           "failing",   "source_unread",
-                              "overdue",        "relay_failing",  "suspect",        "retention", "not_due",
-                              "behind",         "in_progress",    "partition",      "rate",      "queued"};
+  constexpr std::array kNames{
+      "no_relay",       "relay_lost", "down",          "paused",   "dead",      "source_failing", "source_lagging",
+      "relay_conflict", "blocked",    "stale_lease",   "no_route", "table",     "lost",           "failing",
+      "source_unread",  "overdue",    "relay_failing", "suspect",  "retention", "not_due",        "behind",
+      "in_progress",    "partition",  "rate",          "resting",  "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -222,6 +222,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   else if (one.outage)
     destination.paused = pause_of(*one.outage);
   destination.rate = subscription.rate;
+  destination.every = subscription.every.value_or(Duration{0});
   destination.oldest = one.oldest;
   destination.expired = one.expired;
   destination.scheduled = one.scheduled;
@@ -260,7 +261,7 @@ std::vector<Problem> overdue_problems(const StoreHealth& health, Duration age, T
       explained.emplace(one.destination->is_subscription, one.destination->key);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
-      if (!one.oldest || age_of(*one.oldest, now) < age || one.status == DestinationStatus::no_relay ||
+      if (!one.oldest || age_of(*one.oldest, now) - one.every < age || one.status == DestinationStatus::no_relay ||
           explained.contains({one.is_subscription, one.key}))
         continue;
       Problem& problem = problems.emplace_back(Problem{Problem::Kind::overdue, one.name, one, one.oldest});
@@ -301,6 +302,8 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
       if (std::optional<Problem> outage = admin::outage_problem_of(one, now))
         health.problems.push_back(*std::move(outage));
       if (std::optional<Problem> rate = admin::explain_rate_limit(one, false)) health.waits.push_back(*std::move(rate));
+      if (std::optional<Problem> rest = admin::explain_rest(one); rest && one.backlog > 0)
+        health.waits.push_back(*std::move(rest));
     }
   if (!health.routes.empty()) {
     inspector.add_blockage_problems(health.routes, health.problems);

@@ -96,6 +96,8 @@ class StoreInspector {
 /// Returns the explanation `rate` if the destination has a rate limit. Unless `is_for_event` is set, it does so only if
 /// the backlog needs more than a second at that rate.
 [[nodiscard]] std::optional<Problem> explain_rate_limit(const DestinationHealth& one, bool is_for_event);
+/// Returns the explanation `resting` if the destination is up, and has the setting `every`.
+[[nodiscard]] std::optional<Problem> explain_rest(const DestinationHealth& one);
 [[nodiscard]] Problem unroutable_problem(std::uint64_t events, const std::vector<ChannelBacklog>& backlog,
                                          const RouteFilter& routes, bool is_sampled);
 [[nodiscard]] Problem table_problem(const Finding& finding);

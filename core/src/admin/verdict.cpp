@@ -82,7 +82,6 @@ class VerdictBuilder {
 
   void measure_counts() {
     const StoreTotals totals = totals_of(facts_);
-    const Duration age = age_of(totals.oldest.value_or(facts_.time), facts_.time);
     const std::string of = " of subscription ";
     std::string dead = "dead " + std::to_string(totals.dead);
     const auto most = std::max_element(facts_.subscriptions.begin(), facts_.subscriptions.end(),
@@ -91,9 +90,12 @@ class VerdictBuilder {
     std::string backlog = "backlog " + std::to_string(totals.backlog);
     if (totals.scheduled > 0) backlog += " (and " + std::to_string(totals.scheduled) + " scheduled)";
     add_count_measure("backlog", backlog, totals.backlog, options_.backlog);
+    const LongestWait wait = longest_wait(facts_, facts_.health.routes);
+    const Duration age = age_of(wait.since.value_or(facts_.time), facts_.time);
+    const auto with_rest = [&](Duration limit) { return limit > Duration{0} ? limit + wait.every : limit; };
     add_duration_measure("oldest",
-                         "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), age,
-                         options_.age);
+                         "oldest " + format_age(age) + (wait.subscription.empty() ? "" : of + wait.subscription), age,
+                         {with_rest(options_.age.warn), with_rest(options_.age.crit)});
     add_count_measure("dead", dead, totals.dead, options_.dead);
     if (facts_.waits_ahead > 0)
       add_count_measure("ahead",
@@ -149,7 +151,8 @@ class VerdictBuilder {
     };
     std::vector<Problem> problems;
     for (Problem& one : overdue_problems(facts_.health, Duration{0}, now))
-      if (is_old(one.since)) problems.push_back(std::move(one));
+      if (one.since && one.destination && is_old(*one.since + one.destination->every))
+        problems.push_back(std::move(one));
     for (const Problem& one : facts_.health.problems)
       if (one.kind != Kind::overdue) problems.push_back(one);
     for (const SourceState& one : facts_.health.sources)

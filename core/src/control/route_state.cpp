@@ -48,6 +48,7 @@ RouteState parse_route_state(const nlohmann::json& entry) {
   route.rate = text_at(entry, "rate");
   route.is_subscriptions_route = entry.contains("hands_over") || route.target() == kHandoverUrl;
   route.replays = entry.contains("replays");
+  route.every = duration_at(entry, "every");
   return route;
 }
 
@@ -86,6 +87,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"ordered", true, route.ordering == Ordering::aggregate},
        {"skips_dead", true, route.dead_head == DeadHead::skip},
        {"rate", route.rate, !route.rate.empty()},
+       {"every", format_duration(route.every), route.every > Duration{0}},
        {"expired", expired, expired > 0},
        {"hands_over", true, route.is_subscriptions_route},
        {"replays", true, route.replays},
@@ -154,7 +156,8 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
                       route.policy.rate,
                       0,
                       route.url == kHandoverUrl,
-                      replays_from_store(route.url)});
+                      replays_from_store(route.url),
+                      route.policy.every.value_or(Duration{0})});
   return states;
 }
 

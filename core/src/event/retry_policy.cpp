@@ -114,9 +114,9 @@ RetryPolicy RetryPolicy::parse(std::string_view text) {
   return policy;
 }
 
-Duration RetryPolicy::total_delay() const {
+Duration RetryPolicy::total_delay(int failures) const {
   Duration total{0};
-  for (int failures = 1; failures < attempt_limit(); ++failures) total += delay(failures, 0);
+  for (int made = 1; made <= std::min(failures, kMostAttempts); ++made) total += delay(made, 0);
   return total;
 }
 

@@ -30,7 +30,16 @@ bool parse_on_dead_is_cancel(std::string_view text) {
 /// DeliveryPolicy and Subscription have these members under the same names.
 template <class Owner>
 auto policy_members(Owner& owner) {
-  return std::tie(owner.retry, owner.rate, owner.breaker, owner.deadline, owner.cancel_dead, owner.pause_after);
+  return std::tie(owner.retry, owner.rate, owner.breaker, owner.deadline, owner.cancel_dead, owner.pause_after,
+                  owner.every);
+}
+
+template <class Policy>
+auto* duration_named(Policy& policy, std::string_view key) {
+  return key == "deadline"      ? &policy.deadline
+         : key == "pause_after" ? &policy.pause_after
+         : key == "every"       ? &policy.every
+                                : nullptr;
 }
 
 }  // namespace
@@ -62,8 +71,8 @@ void DeliveryPolicy::set(std::string_view key, std::string_view text) {
     breaker = validated_setting_text<BreakerOptions>(text);
   else if (key == "on_dead")
     cancel_dead = parse_on_dead_is_cancel(text);
-  else if (key == "deadline" || key == "pause_after")
-    (key == "deadline" ? deadline : pause_after) = parse_policy_duration(text);
+  else if (auto* const duration = duration_named(*this, key))
+    *duration = parse_policy_duration(text);
   else
     throw ConfigError("a delivery policy has no setting '" + std::string{key} + "'");
 }
@@ -73,12 +82,14 @@ std::string DeliveryPolicy::get(std::string_view key) const {
   if (key == "rate") return rate;
   if (key == "breaker") return breaker;
   if (key == "on_dead") return cancel_dead ? "cancel" : "keep";
-  if (key == "deadline" && deadline) return format_duration(*deadline);
-  return key == "pause_after" && pause_after ? format_duration(*pause_after) : "";
+  const std::optional<Duration>* const duration = duration_named(*this, key);
+  return duration != nullptr && *duration ? format_duration(**duration) : "";
 }
 
 std::shared_ptr<Gate> DeliveryPolicy::make_gate() const {
-  return std::make_shared<Gate>(breaker_options(), rate.empty() ? RateLimit{} : RateLimit::parse(rate));
+  auto gate = std::make_shared<Gate>(breaker_options(), rate.empty() ? RateLimit{} : RateLimit::parse(rate));
+  gate->set_rest_length(every.value_or(Duration{0}));
+  return gate;
 }
 
 BreakerOptions DeliveryPolicy::breaker_options() const {
@@ -89,7 +100,7 @@ RetryPolicy DeliveryPolicy::retry_or(const RetryPolicy& by_default) const {
   return retry.empty() ? by_default : RetryPolicy::parse(retry);
 }
 
-void require_valid(const DeliveryPolicy& policy) {
+void require_valid(const DeliveryPolicy& policy, std::optional<Duration> max_age) {
   DeliveryPolicy copy;
   for (const std::string_view key : DeliveryPolicy::kKeys) {
     try {
@@ -98,6 +109,9 @@ void require_valid(const DeliveryPolicy& policy) {
       throw ConfigError(std::string{key} + ": " + error.what());
     }
   }
+  if (max_age && *max_age <= Duration{0}) throw ConfigError("max_age: must be longer than 0");
+  if (max_age && max_age <= policy.every)
+    throw ConfigError("max_age: must be longer than `every`, or events would expire while they wait for their round");
 }
 
 DeliveryPolicy policy_of(const Subscription& subscription) {

@@ -21,6 +21,7 @@ struct WindowOccupancy {
   /// The most events that the window may hold for one slow endpoint; 0 for no limit.
   std::size_t slow_endpoint_limit{0};
   std::map<Endpoint, EndpointOccupancy> endpoints{};
+  bool needs_followers{false};  ///< The claim is for a follower probe, whose events go one at a time in any case.
 };
 
 /// Passes each outcome to the FlowControl objects that it concerns, and combines their limits for a claim.

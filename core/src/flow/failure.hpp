@@ -33,6 +33,12 @@ inline constexpr std::string_view kLeaseExpired = "lease expired";
   return is_ambiguous_failure(outcome) && !outcome.never_counts;
 }
 
+/// Returns whether the failure is the event's own if another event arrives right after it. It is not if the destination
+/// has refused the event, or has said when to send it again.
+[[nodiscard]] inline bool may_be_fault_of_event(const Outcome& outcome) noexcept {
+  return (is_failed_attempt(outcome) || costs_attempt_unless_down(outcome)) && !outcome.retry_after;
+}
+
 /// Returns whether the destination has had the event, and wants it again later.
 [[nodiscard]] inline bool is_postponed(const Outcome& outcome) noexcept {
   return outcome.kind == Outcome::Kind::not_attempted && outcome.retry_after;

@@ -56,6 +56,23 @@ inline constexpr std::size_t kMaxRememberedRefusals = 100'000;
 /// limit of its own. The first delay of a policy may be an hour, and an event must be available as a probe sooner.
 inline constexpr Duration kMaxUnchargedRetryDelay = 5s;
 
+// Follower probes: the later events of a failing event's aggregate are tried, and if one arrives, that event is dead.
+// A receiver that comes back between the two requests makes a good event dead, so such probes are rare and short.
+
+/// A run of failures is counted in periods of this length, and has a follower probe after every so many of them.
+inline constexpr Duration kFailurePeriod = 2min;
+inline constexpr std::uint32_t kPeriodsPerFollowerProbe = 5;
+/// A probe of the scale 1 tries this many followers, and begins none later than this after the first failure.
+inline constexpr std::size_t kFollowersPerProbeScale = 4;
+inline constexpr Duration kTimePerProbeScale = 4s;
+inline constexpr Duration kLongestFollowerProbe = 1min;
+inline constexpr unsigned kLargestProbeScale = 256;
+/// A probe begins at this scale if other events have just arrived, so that an outage is unlikely.
+inline constexpr unsigned kProbeScaleWithoutOutage = 4;
+/// A failure without an answer may show the receiver as it was when the request began. So the request's length counts
+/// towards the probe's time, but no more than a usual timeout: the rest was spent on sending.
+inline constexpr Duration kLongestCountedSilence = 10s;
+
 // Limits.
 
 /// Overload multiplies a limit by this factor, as in TCP CUBIC. Halving would leave a quarter of the capacity unused.

@@ -10,6 +10,7 @@
 #include "flow/flow_control.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 
 #include "flow/failure.hpp"
@@ -74,6 +75,43 @@ std::size_t FlowControl::take_retry_allowance(std::size_t slots, std::size_t hel
 bool FlowControl::yields_to_other_relays(Timestamp now, const FlowSettings& settings) const noexcept {
   return (trouble_.down_since && claim_limit(now) == 0) ||
          ((trouble_.down_since || streak_.failures >= kLongFailureStreak) && next_retries_at(now, settings));
+}
+
+// There are three reasons to think that an event is bad, and each has its pace.
+unsigned FlowControl::follower_probe_scale(const Event& event, const FlowSettings& settings) const {
+  if (!is_retry(event) || is_probing()) return 0;
+  // It has waited behind a bad event. If each bad one in a backlog took ten minutes, that might never be caught up.
+  if (event.create_time + settings.clock_offset <= bad_event_found_at_ && bad_event_found_at_ != Timestamp{} &&
+      std::max<std::int64_t>(static_cast<std::int64_t>(streak_.failures), event.retry_count) >= kPoisonEventAttempts)
+    return kProbeScaleWithoutOutage;
+  // It has failed for ten minutes while others arrived. Its delays grow, and the probes with them.
+  if (event.retry_count >= kPoisonEventAttempts && !is_failing() && !trouble_.down_since)
+    if (const auto turns =
+            settings.retry_policy->total_delay(event.retry_count) / (kFailurePeriod * kPeriodsPerFollowerProbe))
+      return static_cast<unsigned>(std::min<std::int64_t>(kProbeScaleWithoutOutage * turns, kLargestProbeScale));
+  // Nothing has arrived for ten minutes, which may well be an outage. The scales are 1, 2, 1, 4, 1, 2, 1, 8 and so on.
+  // So most probes are short, and yet one of them gets past a long series of bad events.
+  if (!is_follower_probe_due()) return 0;
+  return std::min(1U << std::countr_zero(run_.shared->periods / kPeriodsPerFollowerProbe), kLargestProbeScale);
+}
+
+bool FlowControl::is_follower_probe_due() const noexcept {
+  return run_.shared && run_.shared->periods != 0 && run_.shared->periods % kPeriodsPerFollowerProbe == 0;
+}
+
+// The count stands still while a probe is due, and the probe moves it on.
+void FlowControl::count_failure_period(Timestamp now) noexcept {
+  if (!run_.shared || is_follower_probe_due() || std::chrono::abs(now - run_.shared->period_began) < kFailurePeriod)
+    return;
+  ++run_.shared->periods;
+  run_.shared->period_began = now;
+}
+
+void FlowControl::note_follower_probe(Timestamp now) noexcept {
+  bad_event_found_at_ = {};
+  if (!is_follower_probe_due()) return;
+  ++run_.shared->periods;
+  run_.shared->period_began = now;
 }
 
 void FlowControl::note_delivery_start(const Event& event, bool is_alone, Timestamp now,
@@ -152,6 +190,8 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
                 settings);
     if (!outcome.never_counts) return;
   }
+  const bool may_be_bad = settings.probes_followers && may_be_fault_of_event(outcome);
+  if (may_be_bad) count_failure_period(now.time);
   const FailureWeight weight = failure_weight_of(event, outcome, settings);
   // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
   if (deliveries_.has_any_since(tried.started_at) || weight == FailureWeight::none) return;
@@ -163,6 +203,8 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
     count_ambiguous_failure(event, outcome, tried, now, settings);
   if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !trouble_.down_since))
     extend_failure_run(event, outcome, weight, now.time);
+  else if (may_be_bad)  // One event at which the receiver hangs up makes it look down.
+    extend_failure_run(event, outcome, FailureWeight::light, now.time);
   streak_.next_retry_round = now.time + next_pause_length(now.time, settings);
 }
 
@@ -281,23 +323,21 @@ FailureCost FlowControl::cost_of(const Event& event, const Outcome& outcome, Con
   FailureCost cost{.counts_as = outcome.kind, .repeated_refusals = outcome.never_counts ? repeats : 0};
   if (costs_attempt_unless_down(outcome) && !trouble_.down_since && (!at_claim.was_down || repeats > 0))
     cost.counts_as = Kind::retry;
-  if (cost.counts_as == Kind::retry) cost.attempts = attempts_to_charge(event, outcome, at_claim.was_failing, settings);
+  if (cost.counts_as == Kind::retry && costs_attempt(event, outcome, at_claim, settings)) cost.attempts = 1;
   if (cost.attempts == 0 && (cost.counts_as == Kind::retry || is_ambiguous_failure(outcome)))
     cost.delay = uncharged_retry_delay(event, outcome, cost, settings);
   return cost;
 }
 
-std::int32_t FlowControl::attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
-                                             const FlowSettings& settings) const {
-  if (!needs_success_between_failures(event, settings) || is_poison_event(event, settings)) return was_failing ? 0 : 1;
-  if (has_success_since_last_failure(event, outcome, settings)) return 1;
-  if (was_failing) return 0;
-  if (event.retry_count == 0) return 1;
-  // No other event may ever be delivered, as when this is the first event of the only aggregate. So that it does not
-  // block its aggregate for ever, it loses all its attempts once it has failed for the whole time of the policy.
-  const bool has_outlasted_policy =
-      run_.shared && !is_failing() && std::chrono::hours{run_.shared->hours} > settings.retry_policy->total_delay();
-  return has_outlasted_policy ? event.max_retry_count - event.retry_count : 0;
+bool FlowControl::costs_attempt(const Event& event, const Outcome& outcome, ConditionAtClaim at_claim,
+                                const FlowSettings& settings) const {
+  if (!needs_success_between_failures(event, settings)) return !at_claim.was_failing;
+  const bool has_other_arrived = has_success_since_last_failure(event, outcome, settings);
+  if (!is_poison_event(event, settings)) return has_other_arrived || (event.retry_count == 0 && !at_claim.was_failing);
+  // Its delays go on growing while nothing arrives. But that may be an outage, which must not take its last attempt
+  // where its death frees nothing.
+  const bool is_last = event.retry_count >= event.max_retry_count - 1;
+  return !at_claim.was_failing && (!is_last || has_other_arrived || at_claim.probes_followers);
 }
 
 unsigned FlowControl::repeated_refusals_of(const Event& event) const {
@@ -318,21 +358,18 @@ Duration FlowControl::uncharged_retry_delay(const Event& event, const Outcome& o
   const Duration retry_after = is_kept_here ? 0s : retry_after_of(outcome);
   if (!needs_success_between_failures(event, settings))
     return std::max(retry_after, std::min(settings.retry_policy->delay(1, 0), kMaxUnchargedRetryDelay));
-  const Duration delay = settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0);
   const bool is_needed_as_probe = cost.counts_as == Kind::unavailable || is_failing();
-  return std::max(retry_after, is_needed_as_probe ? std::min(delay, kMaxUnchargedRetryDelay) : delay);
+  if (!is_needed_as_probe) return std::max(retry_after, settings.retry_policy->delay(event.retry_count, 0));
+  const Duration delay = settings.retry_policy->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0);
+  return std::max(retry_after, std::min(delay, kMaxUnchargedRetryDelay));
 }
 
 void FlowControl::extend_failure_run(const Event& event, const Outcome& outcome, FailureWeight weight,
                                      Timestamp now) noexcept {
   FailureRun& run = run_.shared ? *run_.shared : run_.shared.emplace(FailureRun{now, now, false, 0, now});
   if (!run.is_failing && !is_retry(event)) {
-    run = {run.since, now, false, 0, now};
+    run.joined = now;
     streak_.started_at = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
-  }
-  if (!run.is_failing && std::chrono::abs(now - run.hour_began) >= 1h) {
-    ++run.hours;
-    run.hour_began = now;
   }
   run_.has_failed_retry = run_.has_failed_retry || (is_retry(event) && outcome.kind != Kind::rejected);
   if (weight != FailureWeight::full) return;

@@ -20,6 +20,9 @@
 //     down. It starts low, and rises as far as the answers' times allow.
 //  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
+//  6. Where an event's death would free its aggregate, the other event may be a later one of that aggregate. After ten
+//     minutes of failures, such "followers" are sent right after the event fails once more. If one arrives, the events
+//     that it has passed are dead. follower_probe_scale() says when, and relay/window_probes.cpp does it.
 //
 // This is what happens to an event that gets HTTP 429:
 //
@@ -27,9 +30,8 @@
 //     `never_counts` (it must cost no attempt), `in_doubt` (it may concern only this event) and `overloaded`.
 //  2. Window::end() frees the slot. If aggregates are ordered, the later events of the same aggregate go back to the
 //     store unsent. Gate::end() passes the outcome on at once, and it arrives in note_failure() of this class.
-//  3. note_overload() tells the endpoint's AdaptiveRate, unless the event is a retry or the Retry-After is longer than
-//  2
-//     seconds. If that limits the rate, Gate::begin() spaces the following requests by it.
+//  3. note_overload() tells the endpoint's AdaptiveRate, unless the event is a retry or the Retry-After is longer
+//     than 2 seconds. If that limits the rate, Gate::begin() spaces the following requests by it.
 //  4. If other events are being delivered, the endpoint stays up. If none was delivered in the last second, or this is
 //     the 16th refusal in a row, count_ambiguous_failure() marks it as down. All retries then wait for the Retry-After
 //     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
@@ -61,6 +63,7 @@ struct FlowSettings {
   Duration timeout{0};                       ///< The timeout of one delivery. With 0, queueing is not detected.
   Duration clock_offset{0};                  ///< How far the flow control's time is ahead of the store's.
   bool limits_retries_after_streak{true};    ///< See DestinationFlow::settings_for_whole_destination().
+  bool probes_followers{false};              ///< An event's death may free the later events of its aggregate.
 };
 
 /// What was known of the destination when an event was claimed.
@@ -69,13 +72,14 @@ struct ConditionAtClaim {
   /// A failing destination spares the attempts only of events that were claimed when that was already known. The batch
   /// that first shows it to be failing still counts, or a few bad events together would never become dead.
   bool was_failing{false};
+  bool probes_followers{false};  ///< See FlowSettings.
 };
 
 /// What an outcome costs its event.
 struct FailureCost {
   /// A 502 or a timeout counts as `retry` unless the endpoint is down. Any other outcome counts as what it is.
   Outcome::Kind counts_as{};
-  std::int32_t attempts{0};  ///< None, one, or all that are left.
+  std::int32_t attempts{0};  ///< None or one.
   /// It is set for a failure that costs no attempt, and says when the event is due again.
   std::optional<Duration> delay{};
   unsigned repeated_refusals{0};  ///< How often the event was refused again although others were delivered in between.
@@ -83,7 +87,7 @@ struct FailureCost {
 
 /// Returns the run of failures with all its times moved forward by `offset`.
 [[nodiscard]] inline FailureRun shifted_in_time(const FailureRun& run, Duration offset) noexcept {
-  return {run.since + offset, run.joined + offset, run.is_failing, run.hours, run.hour_began + offset};
+  return {run.since + offset, run.joined + offset, run.is_failing, run.periods, run.period_began + offset};
 }
 
 /// Holds all that a relay knows of one endpoint, and makes all decisions about it by the rules at the top of this file.
@@ -122,6 +126,8 @@ class FlowControl {
   [[nodiscard]] Timestamp take_retry_after(const Event& event);
   /// Returns whether this relay should leave the events to other relays, because it is in trouble and no probe is due.
   [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const noexcept;
+  /// Returns 0 unless followers must be tried if this retry fails. A higher scale allows more of them, and more time.
+  [[nodiscard]] unsigned follower_probe_scale(const Event& event, const FlowSettings& settings) const;
 
   // What happens.
 
@@ -138,6 +144,10 @@ class FlowControl {
   /// Lets the rate hear of a refused first try. It is also called on the whole destination for one of its endpoints.
   void note_overload(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
                      SequencedTime now) noexcept;
+  /// Records that followers are about to be tried, so that the next such probe waits for its turn.
+  void note_follower_probe(Timestamp now) noexcept;
+  /// Records that a follower has arrived, and so has shown the events before it to be bad.
+  void note_bad_event(Timestamp now) noexcept { bad_event_found_at_ = now; }
   /// Call it before each claim. It ends the condition `down` if a probe has long been due and no event was there for
   /// it.
   void note_claim(Timestamp now, const FlowSettings& settings) noexcept;
@@ -237,9 +247,8 @@ class FlowControl {
   /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
   /// has failed in this way before, and other events were delivered in between.
   [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now);
-  /// Returns how many attempts a failure costs: none, one, or all that are left.
-  [[nodiscard]] std::int32_t attempts_to_charge(const Event& event, const Outcome& outcome, bool was_failing,
-                                                const FlowSettings& settings) const;
+  [[nodiscard]] bool costs_attempt(const Event& event, const Outcome& outcome, ConditionAtClaim at_claim,
+                                   const FlowSettings& settings) const;
   /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
   /// retry_limit() may still hold it back.
   [[nodiscard]] Duration uncharged_retry_delay(const Event& event, const Outcome& outcome, const FailureCost& cost,
@@ -258,6 +267,8 @@ class FlowControl {
                                SequencedTime now, const FlowSettings& settings);
   /// Adds the failure to the run. The third different event with full weight makes the endpoint `failing`.
   void extend_failure_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
+  void count_failure_period(Timestamp now) noexcept;
+  [[nodiscard]] bool is_follower_probe_due() const noexcept;
   void mark_down(Timestamp now) noexcept;
   /// Holds back all events for a pause, after which they are sent one at a time until the endpoint answers.
   void begin_pause(ProbeReason probes, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
@@ -279,6 +290,7 @@ class FlowControl {
   Timestamp failure_run_cutoff_{};       ///< Runs that began before this time are over. See is_failure_run_over().
   std::uint64_t outage_count_{0};
   Timestamp oldest_in_doubt_until_{};
+  Timestamp bad_event_found_at_{};           ///< When a follower last arrived, unless one was tried in vain since.
   std::size_t ramp_claim_size_{kUnlimited};  ///< The size of claims after a pause. It doubles with each round trip.
   std::uint64_t last_ramp_seq_{0};           ///< When it last doubled. Only a later request doubles it again.
 };

@@ -84,7 +84,7 @@ Gate::Pass Gate::admit(std::size_t most, const WindowOccupancy& use, Timestamp n
   Shared& shared = *shared_;
   const std::lock_guard lock(shared.mutex);
   const Timestamp time = to_flow_time(now);
-  if (is_paused()) return {};
+  if (is_paused() || time < rest_end_) return {};
   const FlowSettings settings = shared.settings(clock_offset_);
   shared.flow.note_claim(time, settings);
   const std::size_t allowed = max_events_per_pass(time);
@@ -92,8 +92,10 @@ Gate::Pass Gate::admit(std::size_t most, const WindowOccupancy& use, Timestamp n
   // After a refused batch, this store sends a single event first. Another store's probe may have ended the outage, and
   // if a bad event of this store caused it, that event would spoil a whole batch again and again.
   if (was_last_batch_refused_) most = 1;
+  // No failure raises what is `allowed`, so a follower probe that kept to it might never reach a good event.
+  const bool is_follower_probe = use.needs_followers && allowed > 0 && shared.single_event_passes_left == 0;
   Pass pass;
-  pass.events_ = std::min({most, allowed, shared.rate.available(time)});
+  pass.events_ = std::min({most, is_follower_probe ? most : allowed, shared.rate.available(time)});
   if (pass.events_ == 0) return {};
   pass.endpoints_ = shared.flow.endpoint_limits_for_claim(pass.events_, use, time);
   if (shared.type_filter)
@@ -102,6 +104,7 @@ Gate::Pass Gate::admit(std::size_t most, const WindowOccupancy& use, Timestamp n
   pass.doubts_oldest_ = shared.flow.doubts_oldest_events(time);
   pass.has_probes_ = shared.flow.has_round_of_retries(time, settings);
   pass.gate_ = this;
+  pass.was_alone_ = open_pass_count_++ == 0;
   pass.number_ = shared.stamp(time).sequence_number;
   shared.rate.take(pass.events_);
   if (allowed != kUnlimited) {
@@ -121,6 +124,9 @@ Gate::Pass& Gate::Pass::operator=(Pass&& other) noexcept {
   std::swap(single_, other.single_);
   std::swap(doubts_oldest_, other.doubts_oldest_);
   std::swap(has_probes_, other.has_probes_);
+  std::swap(was_alone_, other.was_alone_);
+  std::swap(is_nothing_left_, other.is_nothing_left_);
+  std::swap(has_begun_rest_, other.has_begun_rest_);
   std::swap(endpoints_, other.endpoints_);
   std::swap(retries_, other.retries_);
   return *this;
@@ -131,8 +137,10 @@ void Gate::Pass::reduce(std::size_t events) noexcept {
   Shared& shared = *gate_->shared_;
   const std::lock_guard lock(shared.mutex);
   shared.rate.give_back(events_ - std::min(events, events_));
+  if (has_begun_rest_ && events < events_) gate_->rest_end_ = {};
   events_ = std::min(events, events_);
   if (events != 0) return;
+  --gate_->open_pass_count_;
   if (shared.exclusive_pass_number == number_) shared.exclusive_pass_until = {};
   gate_ = nullptr;
 }
@@ -150,6 +158,29 @@ bool Gate::isolate(Pass& pass, Timestamp now) {
   return true;
 }
 
+// Each of these three concerns both the event's endpoint and the whole destination, since a failure may name either.
+
+unsigned Gate::follower_probe_scale(const Event& event, const RetryPolicy& retry) const {
+  const std::lock_guard lock(shared_->mutex);
+  const FlowSettings settings = shared_->settings(clock_offset_, {}, &retry);
+  const FlowControl* const own = shared_->flow.find(event);
+  if (own != nullptr && own->condition() != DestinationCondition::up) return own->follower_probe_scale(event, settings);
+  return shared_->whole().follower_probe_scale(event, settings);
+}
+
+void Gate::note_follower_probe(const Event& event, Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  const Timestamp time = to_flow_time(now);
+  shared_->whole().note_follower_probe(time);
+  if (FlowControl* const own = shared_->flow.find(event)) own->note_follower_probe(time);
+}
+
+void Gate::note_bad_event(const Event& event, Timestamp time) {
+  const std::lock_guard lock(shared_->mutex);
+  shared_->whole().note_bad_event(time);
+  if (FlowControl* const own = shared_->flow.find(event)) own->note_bad_event(time);
+}
+
 Gate::Limits Gate::limits(Duration horizon) const {
   Shared& shared = *shared_;
   const std::lock_guard lock(shared.mutex);
@@ -164,7 +195,9 @@ void Gate::set_endpoint_fields(EndpointFields fields) {
 
 Timestamp Gate::next_admission_time(Timestamp time) {
   if (is_paused()) return time;
-  if (const Timestamp end = std::max(shared_->whole().pause_end(), probe_interval_end(time).value_or(time)); end > time)
+  if (const Timestamp end =
+          std::max({shared_->whole().pause_end(), probe_interval_end(time).value_or(time), rest_end_});
+      end > time)
     return end;
   const std::size_t allowed = max_events_per_pass(time);
   if (allowed == 0 || (allowed != kUnlimited && time < shared_->exclusive_pass_until))
@@ -243,8 +276,10 @@ void Gate::end(const Event& event, const Outcome& outcome, SenderLoad& sender, c
   --sender.in_flight;
   if (ticket.endpoint_in_flight_counter != nullptr) --*ticket.endpoint_in_flight_counter;
   const std::lock_guard lock(shared_->mutex);
+  FlowSettings settings = shared_->settings(clock_offset_, sender.timeout, sender.retry);
+  settings.probes_followers = sender.probes_followers;
   shared_->flow.record_outcome(event, outcome, ticket.start, ticket.in_flight_at_endpoint, shared_->stamp(time),
-                               shared_->settings(clock_offset_, sender.timeout, sender.retry));
+                               settings);
 }
 
 // Settlements
@@ -346,6 +381,7 @@ void Gate::take_only(std::set<std::string> event_types, std::function<void(const
 void Gate::try_now(Timestamp now) {
   const std::lock_guard lock(shared_->mutex);
   shared_->flow.try_now(to_flow_time(now));
+  rest_end_ = {};
   shared_->last_unsuccessful_try.reset();
   if (shared_->single_event_passes_left == 0) shared_->exclusive_pass_until = {};
 }

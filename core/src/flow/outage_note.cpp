@@ -43,8 +43,8 @@ std::string failure_run_to_json(const std::string& key, const EndpointFailureRun
   line.text("condition", one.run.is_failing ? "failing" : "suspect");
   put_outage_time(line, "first", one.run.since);
   put_outage_time(line, "joined", one.run.joined);
-  line.text("hours", std::to_string(one.run.hours));
-  put_outage_time(line, "hour_began", one.run.hour_began);
+  line.text("periods", std::to_string(one.run.periods));
+  put_outage_time(line, "period_began", one.run.period_began);
   if (one.unit.fields.topic) line.text("topic", one.unit.endpoint.topic);
   if (one.unit.fields.event_type) line.text("event_type", one.unit.endpoint.event_type);
   if (one.unit.fields.routing_key) line.text("routing_key", one.unit.endpoint.routing_key);
@@ -55,8 +55,8 @@ void read_failure_run_field(std::string_view key, const std::string& value, Endp
   if (key == "condition") one.run.is_failing = value == "failing";
   if (key == "first") one.run.since = parse_time(value).value_or(Timestamp{});
   if (key == "joined") one.run.joined = parse_time(value).value_or(Timestamp{});
-  if (key == "hours") one.run.hours = detail::parse_number<std::uint32_t>(value).value_or(0);
-  if (key == "hour_began") one.run.hour_began = parse_time(value).value_or(Timestamp{});
+  if (key == "periods") one.run.periods = detail::parse_number<std::uint32_t>(value).value_or(0);
+  if (key == "period_began") one.run.period_began = parse_time(value).value_or(Timestamp{});
   const auto read_field = [&](std::string_view name, bool& is_set, std::string& field) {
     if (key != name) return;
     is_set = true;
@@ -212,14 +212,12 @@ bool end_outage(StoredOutages& outages, const std::string& key, Timestamp now, s
   return true;
 }
 
-// `joined`, `hours` and `hour_began` belong together, since the hours count from `joined`. So all three are taken from
-// the run that is further on.
 void FailureRun::merge(const FailureRun& other) noexcept {
   since = std::min(since, other.since);
   is_failing = is_failing || other.is_failing;
-  if (const auto theirs = std::tie(other.joined, other.hours, other.hour_began);
-      std::tie(joined, hours, hour_began) < theirs)
-    std::tie(joined, hours, hour_began) = theirs;
+  joined = std::max(joined, other.joined);
+  if (const auto theirs = std::tie(other.periods, other.period_began); std::tie(periods, period_began) < theirs)
+    std::tie(periods, period_began) = theirs;
 }
 
 EndpointFailureRuns stored_failure_runs(const StoredOutages& outages, const std::string& key) {

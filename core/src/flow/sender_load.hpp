@@ -14,6 +14,7 @@ struct SenderLoad {
   Duration timeout{0};                ///< See ISender::timeout().
   std::size_t slots{1};               ///< The most deliveries that the sender can have under way.
   std::size_t largest_batch{1};       ///< The same for a sender that takes whole batches.
+  bool probes_followers{false};       ///< See FlowSettings.
   std::size_t in_flight{0};
   std::map<Endpoint, std::size_t> in_flight_by_endpoint{};
   /// If the rate or the slow start has made an event wait, the earliest time at which such an event may begin. The

@@ -89,13 +89,14 @@ std::vector<BegunEvent*> Window::begin_batch() {
   if (claim == claims_.end()) return batch;
   // All batches of a claim share one time budget. Once a tenth of it is used, the remaining events are given back: a
   // batch with much less than the budget could fail for want of time, and that would cost attempts.
+  if (!claim->settings.probe_roles.empty()) claim->first_batch_began_at = now;  // A probe has its own limit of time.
   const Duration used =
       std::max(Duration{0}, now - claim->first_batch_began_at.emplace(claim->first_batch_began_at.value_or(now)));
   if (used > claim->settings.budget_per_delivery / 10) release_waiting_events(*claim, now);
   const std::size_t most = std::min(claim->next_batch_limit, claim->open_event_count);
   batch.reserve(most);
   for (auto entry = claim->entries.begin(); entry != claim->entries.end() && batch.size() < most; ++entry) {
-    if (entry->state != State::waiting) continue;
+    if (entry->state != State::waiting || (is_probed(*entry->aggregate) && !entry->is_ready)) continue;
     const Gate::Decision answer = try_to_begin(*entry, most, now);
     if (answer == Gate::Decision::give_back) continue;
     if (answer != Gate::Decision::begun) break;
@@ -125,6 +126,9 @@ void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> 
   for_each([](const Outcome& one) { return one.kind == Outcome::Kind::delivered; }, ends);
   for_each([](const Outcome&) { return true; }, ends);
   Claim& claim = *static_cast<Entry*>(batch.front())->claim;
+  // Only a probe leaves an event of the batch open, and that needs a further batch.
+  const auto is_open = [](BegunEvent* one) { return static_cast<Entry*>(one)->state == State::awaiting_predecessor; };
+  if (next == 0 && std::any_of(batch.begin(), batch.end(), is_open)) next = 1;
   claim.next_batch_limit = next;
   if (next == 0) release_waiting_events(claim, now);
   // A whole batch is worth a commit of its own.

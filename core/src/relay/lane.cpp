@@ -171,13 +171,15 @@ Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
       WindowOccupancy::EndpointOccupancy& held = use.endpoints[Endpoint::of(known.endpoint_fields, event)];
       held = {held.event_count + 1, std::max(held.longest_in_flight, age)};
     });
-  Gate::Pass pass = route_.gate->admit(std::min(most, free.events), use, now);
+  use.needs_followers = follower_probe_size_ > 0 && free.events > 0;
+  const std::size_t wanted = use.needs_followers ? std::max(free.events, follower_probe_size_) : free.events;
+  Gate::Pass pass = route_.gate->admit(std::min(most, wanted), use, now);
   // A route that takes nothing stays in the request, so that its events do not fall to a later route.
   request.routes.push_back({route_.pattern, pass.events() > 0, pass.endpoints(), pass.retries()});
   if (pass.events() == 0) return pass;
   // While the oldest events are in doubt, they get no more than the newest got in the claim before, or events that hang
   // would fill all slots at once. Without a backlog, any claim takes the newest events too.
-  const bool takes_turns = pass.doubts_oldest() && store_may_have_more_;
+  const bool takes_turns = pass.doubts_oldest() && store_may_have_more_ && !use.needs_followers;
   const std::size_t owed = std::exchange(owed_to_oldest_, 0);
   if (takes_turns && owed > 0) pass.reduce(owed);
   if (takes_turns && owed == 0) {
@@ -186,6 +188,7 @@ Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
   }
   request.limit = std::max(request.limit, pass.events());
   request.max_bytes = free.bytes;
+  request.needs_followers = request.needs_followers || use.needs_followers;
   request.probe = request.probe && pass.events() == 1 && route_.gate->is_down();
   if (pass.has_probes()) request.probe_seed = ++probe_rounds_ + static_cast<std::uint64_t>(context_.random() * 0x1p52);
   return pass;
@@ -206,8 +209,19 @@ bool Lane::add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, 
   // A claim for several routes may bring one of them more events than its gate admits.
   for (std::size_t extra = pass.events(); extra < events.size(); ++extra) release(events[extra], done);
   events.resize(std::min(events.size(), pass.events()));
+  route_.gate->rest_after(pass, events, now);
   if (events.empty()) return false;
   if (owed_to_oldest_ > 0 && sender_ == &transport_sender_) put_newest_first(events);
+  // Only a claim shows which retry comes, so one that needs its followers goes back, and the next claim brings both.
+  std::vector<ProbeRole> roles = probe_roles_of(events);
+  if (std::exchange(follower_probe_size_, 0) == 0 && !roles.empty()) {
+    const unsigned scale = std::ranges::max(roles, {}, &ProbeRole::scale).scale;
+    follower_probe_size_ = 1 + scale * flow_constants::kFollowersPerProbeScale;
+    for (const Event& event : events) done.release(event);
+    return false;
+  }
+  for (std::size_t at = 0; at < roles.size(); ++at)
+    if (roles[at].scale != 0) route_.gate->note_follower_probe(events[at], now);
   if (options_.debug) options_.debug(route_.name + " is given " + counted(events.size(), "event"));
   // The budget runs from the claim, as the lease does, so it is shorter for a route that has had to wait.
   const Duration left =
@@ -221,12 +235,35 @@ bool Lane::add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, 
                       .start_deadline = last_held_events_at_ + std::min(kMaxWaitInWindow, left),
                       .pass = std::make_shared<Gate::Pass>(std::move(pass)),
                       .ignores_other_claims = overlaps_claims(),
-                      .condition = {gate.is_down(), gate.state().failing_since.has_value()},
+                      .condition = {gate.is_down(), gate.state().failing_since.has_value(), probes_followers()},
                       .flow_time_at_zero = gate.flow_time(now).time - last_held_events_at_,
-                      .rejects_unreadable = options_.rejects_unreadable};
+                      .rejects_unreadable = options_.rejects_unreadable,
+                      .probe_roles = std::move(roles)};
   if (window_.add(std::move(events), std::move(terms), context_.payloads)) return true;
   sender().sender->wake();
   return false;
+}
+
+void Lane::note_empty_claim(Gate::Pass pass, Timestamp now) {
+  pass.reduce(0);
+  route_.gate->rest_after(pass, {}, now);
+}
+
+bool Lane::probes_followers() const noexcept {
+  return options_.claim.ordering == Ordering::aggregate &&
+         (options_.claim.dead_head == DeadHead::skip || route_.cancel_dead || !options_.cancel_dead.empty());
+}
+
+std::vector<ProbeRole> Lane::probe_roles_of(std::span<const Event> events) const {
+  std::vector<ProbeRole> roles;
+  if (!probes_followers() || std::none_of(events.begin(), events.end(), is_retry)) return roles;
+  for (const Event& event : events) {
+    const bool may_be_passed =
+        options_.claim.dead_head == DeadHead::skip || cancels_dead_event(options_, &route_, event.event_type);
+    roles.push_back({may_be_passed, may_be_passed ? route_.gate->follower_probe_scale(event, route_.retry) : 0});
+  }
+  if (std::ranges::max(roles, {}, &ProbeRole::scale).scale == 0) roles.clear();
+  return roles;
 }
 
 void Lane::release(const Event& event, PendingSettlements& done) {
@@ -313,7 +350,8 @@ std::optional<Duration> Lane::time_when_busy_slots_count_as_slow(const WindowLoa
 // Without ordering, the store would hand out the same followers again at once, so they stay. They are given back only
 // once for each `last_start_at`: events that still count as waiting after that are finished, and can't be given back.
 std::optional<Duration> Lane::follower_release_time(const WindowLoad& load) {
-  if (options_.claim.ordering == Ordering::none || !is_filled_by_followers(load, update_limits(load)))
+  if (options_.claim.ordering == Ordering::none || load.has_follower_probe ||
+      !is_filled_by_followers(load, update_limits(load)))
     return std::nullopt;
   if (followers_released_for_ == load.last_start_at) return std::nullopt;
   return load.last_start_at + kMaxFollowerWait;
@@ -343,7 +381,7 @@ void Lane::set_next_due(StepResult& result, Timestamp now) {
   if (const std::optional<Timestamp> probe = route_.gate->next_probe(now)) step_by(*probe);
   const Timestamp next = route_.gate->next_time(now);
   if (next <= now) return;
-  result.limited = result.limited || !route_.gate->is_down();
+  result.limited = result.limited || !(route_.gate->is_down() || route_.gate->is_resting(now));
   step_by(next);
 }
 

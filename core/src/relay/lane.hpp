@@ -75,6 +75,8 @@ class Lane {
   /// Returns whether the caller must now have deliver() called.
   [[nodiscard]] bool add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, Timestamp now,
                          PendingSettlements& done);
+  /// Call it instead of add() for a claim that has brought no event.
+  void note_empty_claim(Gate::Pass pass, Timestamp now);
   /// Gives a claimed event back to the store.
   void release(const Event& event, PendingSettlements& done);
 
@@ -132,6 +134,11 @@ class Lane {
   [[nodiscard]] bool isolate_crash_suspect(std::span<const Event> events, std::size_t claimed, Gate::Pass& pass,
                                            Timestamp now);
 
+  /// Returns whether an event's death may free the later events of its aggregate.
+  [[nodiscard]] bool probes_followers() const noexcept;
+  /// Returns the events' roles if any of them is to have its followers tried, and otherwise none.
+  [[nodiscard]] std::vector<ProbeRole> probe_roles_of(std::span<const Event> events) const;
+
   // These are in lane_settlements.cpp. `zero` is the store's time at which the window's stopwatch showed 0.
   void settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done);
   void add_settlement(const EndedEvents& ended, std::size_t at, const FailureCost& cost, Timestamp zero,
@@ -153,6 +160,7 @@ class Lane {
   std::atomic<const SenderInfo*> sender_{&default_sender_};
   /// The size of the last claim if that had ClaimRequest::newest_first, less the events that have gone back unsent.
   std::size_t owed_to_oldest_{0};
+  std::size_t follower_probe_size_{0};  ///< Unless it is 0, the next claim is for a follower probe of so many events.
   std::uint64_t probe_rounds_{0};       ///< It makes the draws differ even for a caller that has no chance to give.
   bool was_delivery_forbidden_{false};  ///< RelayOptions::may_deliver has forbidden the last claim.
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.

@@ -130,6 +130,7 @@ void Lane::settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done) 
     // Metrics and histories show what the outcome counts as.
     if (std::exchange(outcome.kind, cost.counts_as) != cost.counts_as) outcome.maybe_all = false;
     add_settlement(ended, at, cost, zero, done);
+    if (const std::optional<Timestamp> due = done.settlements.back().next_retry_time) route_.gate->end_rest_by(*due);
     if (done.on_settlement) done.on_settlement(event, done.settlements.back(), zero + ended.times[at].ended_at);
   }
   for (const std::size_t at : ended.superseded_indexes) done.event_infos[first + at].is_superseded = true;
@@ -164,8 +165,8 @@ void Lane::add_settlement(const EndedEvents& ended, std::size_t at, const Failur
     // along with the cost of this failure.
     if (!is_rejected && event.max_retry_count == route_.retry.attempt_limit())
       settlement.charge = {cost.attempts, event.max_retry_count};
-    // A failure without a next time makes the event dead. More than one attempt means all that it had left.
-    const bool dies = cost.attempts > 1 || makes_event_dead(event, outcome);
+    // A failure without a next time makes the event dead.
+    const bool dies = makes_event_dead(event, outcome);
     if (!dies)
       settlement.next_retry_time = route_.retry.next_time(now, event.retry_count + 1, context_.random(),
                                                           outcome.retry_after, event.max_retry_count);

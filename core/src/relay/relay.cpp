@@ -96,7 +96,10 @@ void Relay::request_stop() noexcept {
 void Relay::interrupt() noexcept {
   for (Lane& lane : impl_->lanes) lane.interrupt();
 }
-void Relay::look_everywhere() noexcept { ++impl_->full_scan_requests; }
+void Relay::look_everywhere() noexcept {
+  ++impl_->full_scan_requests;
+  for (const Route& route : impl_->routes) route.gate->end_rest_by({});
+}
 
 StepResult Relay::Impl::step() {
   StepResult result;
@@ -143,8 +146,10 @@ void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
   std::vector<Event> claimed = settle_and_claim(request, result);
   const bool is_full = claimed.size() == request.limit || result.more;
   for (Lane& lane : lanes) lane.set_store_may_have_more(is_full);
+  for (Share& share : shares)
+    if (!is_full && !result.limited) share.pass.note_nothing_left();
   if (claimed.empty()) {
-    shares.clear();
+    for (Share& share : shares) share.lane->note_empty_claim(std::move(share.pass), time_for_gates());
     // A write-once store writes its deferred rows when there is nothing to claim, but not when the claim was skipped
     // because the window is full. `looked` says that the store was really asked for events.
     const bool has_written =

@@ -48,6 +48,7 @@ bool Window::add(std::vector<Event> events, ClaimSettings terms, SharedPayloads*
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
   insert(claim, claim.events_with_long_texts ? *claim.events_with_long_texts : claim.owned_events, shared);
   flow_time_at_zero_ = claim.settings.flow_time_at_zero;
+  sender_load_.probes_followers = claim.settings.condition.probes_followers;
   load_.last_start_at = now;
   events_added_.notify_one();
   check_invariants();
@@ -72,6 +73,7 @@ void Window::insert(Claim& claim, std::span<const Event> events, std::span<std::
     entry.claimed = &events[at];
     entry.event = entry.shared ? entry.shared.get() : entry.claimed;
     entry.budget = claim.settings.budget_per_delivery;
+    if (!claim.settings.probe_roles.empty()) entry.probe = claim.settings.probe_roles[at];
     entry.claim = &claim;
     entry.aggregate = &aggregate;
     entry.sequence_number = ++last_entry_number_;
@@ -103,7 +105,10 @@ void Window::set_sender(std::size_t slots, Duration timeout) {
 WindowLoad Window::load() {
   const std::lock_guard lock(mutex_);
   WindowLoad load = current_load();
-  for (const Claim& claim : claims_) load.bytes_of_overdue_claims += claim.is_past_start_deadline ? claim.bytes : 0;
+  for (const Claim& claim : claims_) {
+    load.bytes_of_overdue_claims += claim.is_past_start_deadline ? claim.bytes : 0;
+    load.has_follower_probe = load.has_follower_probe || !claim.settings.probe_roles.empty();
+  }
   return load;
 }
 
@@ -237,7 +242,8 @@ BegunEvent* Window::begin_follower(BegunEvent& last) {
   const Duration now = stopwatch_time();
   const std::lock_guard lock(mutex_);
   Entry* const entry = static_cast<Entry&>(last).next_in_aggregate;
-  if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Gate::Decision::begun)
+  if (entry == nullptr || entry->state != State::waiting || is_probed(*entry->aggregate) ||
+      try_to_begin(*entry, 0, now) != Gate::Decision::begun)
     return nullptr;
   entry->is_follower = true;
   return entry;
@@ -313,7 +319,7 @@ std::optional<Duration> Window::time_to_paced_start() {
 /// Begins the entry, gives it back or leaves it waiting, and returns which. `together` is the size of the batch in
 /// which it would begin, or 0 if it begins by itself.
 Gate::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
-  if (now >= entry.claim->settings.start_deadline) {
+  if (now >= start_deadline_of(entry)) {
     entry.outcome.reason = "the batch's time is up";
     give_back_late(entry, now);
     return Gate::Decision::give_back;
@@ -384,7 +390,7 @@ void Window::give_back(Entry& entry, Duration now) {
 // An event that has waited too long takes its waiting followers along. Without order, those may be of later claims. If
 // they stayed, they would overtake it although nothing has failed, and would then go back claim by claim.
 void Window::give_back_late(Entry& entry, Duration now) {
-  if (entry.state != State::waiting) return;
+  if (entry.state != State::waiting || now < start_deadline_of(entry)) return;
   // Without order, the store would hand out the followers of a slow event again at once, and they would fill the window
   // for as long as that takes. With a due time, they stand behind the new events.
   const bool steps_back = entry.claim->settings.ordering == Ordering::none && entry.aggregate->in_flight_count > 0 &&
@@ -415,6 +421,7 @@ void Window::hold_back_followers(const Entry& entry, Duration now) {
 
 // Ends the finished events at the head of the aggregate, in their order, and makes its next event ready.
 void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
+  if (is_probed(aggregate) && continue_probe(aggregate, now)) return;
   while (aggregate.first != nullptr && aggregate.first->state == State::awaiting_predecessor) {
     Entry& entry = *aggregate.first;
     // This event was sent before an earlier one failed. To keep the order, it must be sent again after that one.

@@ -27,6 +27,12 @@ namespace waybill {
          (outcome.kind == Outcome::Kind::retry && std::int64_t{event.retry_count} + 1 >= event.max_retry_count);
 }
 
+/// The part of one event in a claim that probes with followers; see window_probes.cpp.
+struct ProbeRole {
+  bool may_be_passed{false};  ///< Its death would free its aggregate.
+  unsigned scale{0};          ///< Unless it is 0, a failure of this event has its followers tried.
+};
+
 /// The settings that apply to all events of one claim. Times are those of the window's stopwatch.
 struct ClaimSettings {
   Ordering ordering{Ordering::aggregate};
@@ -36,8 +42,9 @@ struct ClaimSettings {
   std::shared_ptr<Gate::Pass> pass{};        ///< The flow control's permit under which the events were claimed.
   bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
   ConditionAtClaim condition{};
-  Timestamp flow_time_at_zero{};   ///< The gate's time at which the window's stopwatch showed 0.
-  bool rejects_unreadable{false};  ///< An outcome with Outcome::is_unreadable makes its event dead at once.
+  Timestamp flow_time_at_zero{};         ///< The gate's time at which the window's stopwatch showed 0.
+  bool rejects_unreadable{false};        ///< An outcome with Outcome::is_unreadable makes its event dead at once.
+  std::vector<ProbeRole> probe_roles{};  ///< There is one for each event, or none.
 };
 
 /// The events of one claim that have ended since the last Window::take_ended(), in the claim's order.
@@ -67,7 +74,7 @@ struct EndedEvents {
 ///    (begin_follower(), begin_batch()) or ClaimSettings::ignores_other_claims is set. A "follower" is an event behind
 ///    another one of its aggregate;
 ///  - with Ordering::aggregate, the followers of an event that was not delivered go back to the store, unless that
-///    event is dead and DeadHead::skip applies;
+///    event is dead and DeadHead::skip applies, or they are tried to find out whether it is bad (ProbeRole);
 ///  - each event is returned by take_ended() exactly once. To "give back" an event is to end it unsent, with the
 ///    outcome `not_attempted`.
 class Window final : public IWindow {
@@ -164,6 +171,7 @@ class Window final : public IWindow {
     bool is_behind_failure{false};  ///< An earlier event of its aggregate was not delivered.
     bool is_follower{false};        ///< It began while the one before it was under way, by begin_follower().
     bool is_superseded{false};      ///< See mark_superseded().
+    ProbeRole probe{};
     DeliveryTicket ticket{};
     EndedEvents::Times times{};
     Outcome outcome{};
@@ -197,6 +205,10 @@ class Window final : public IWindow {
   void release_waiting_events(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
   void advance_aggregate(Aggregate& aggregate, Duration now);
+  // These three are in window_probes.cpp.
+  [[nodiscard]] static bool is_probed(const Aggregate& aggregate) noexcept;
+  [[nodiscard]] static Duration start_deadline_of(const Entry& entry) noexcept;
+  [[nodiscard]] bool continue_probe(Aggregate& aggregate, Duration now);
   void remove(Entry& entry, Duration now);
   void set_ready(Entry& entry, bool is_ready);
   [[nodiscard]] EndedEvents take_ended_of_claim(Claim& claim);

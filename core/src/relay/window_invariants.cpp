@@ -46,6 +46,7 @@ void Window::check_invariants() const {
 std::size_t Window::check_and_count_entries(const Aggregate& aggregate) {
   std::size_t count = 0;
   std::size_t under_way = 0;
+  std::size_t ready = 0;
   const Entry* before = nullptr;
   for (const Entry* entry = aggregate.first; entry != nullptr;
        before = entry, entry = entry->next_in_aggregate, ++count) {
@@ -53,13 +54,15 @@ std::size_t Window::check_and_count_entries(const Aggregate& aggregate) {
                   (before == nullptr || before->sequence_number < entry->sequence_number),
               "an aggregate's events are linked in their order");
     invariant(entry->state < State::ended, "an event that has ended has left its aggregate");
-    invariant(!entry->is_ready || before == nullptr, "only the first event of an aggregate is ready");
+    invariant(
+        !entry->is_ready || before == nullptr || (is_probed(aggregate) && before->state == State::awaiting_predecessor),
+        "only the first event of an aggregate is ready, or the next one of a probe");
+    ready += entry->is_ready ? 1 : 0;
     under_way += entry->state == State::under_way ? 1 : 0;
   }
   invariant(before != nullptr && before == aggregate.last, "an aggregate has events, and knows its last one");
   invariant(under_way == aggregate.in_flight_count, "an aggregate counts its events under way");
-  invariant(under_way > 0 || (aggregate.first != nullptr && aggregate.first->is_ready),
-            "an aggregate with nothing under way has an event that is ready");
+  invariant(under_way > 0 || ready == 1, "an aggregate with nothing under way has an event that is ready");
   return count;
 }
 

@@ -45,6 +45,7 @@ struct WindowLoad {
   /// The outcomes must be recorded at once, because they are a whole batch's, show an outage, or free an event for
   /// other relays.
   bool must_record_now{false};
+  bool has_follower_probe{false};  ///< Followers wait to be tried if the event before them fails.
 
   [[nodiscard]] std::size_t waiting_or_under_way() const noexcept { return waiting + under_way; }
   /// Returns how many events wait behind others of their aggregates.

@@ -48,9 +48,9 @@ ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTr
 void choose_routes(StorePlan& plan) {
   std::vector<RouteOptions>& routes = plan.served.routes;
   for (RouteOptions& route : routes) {
-    require_valid(route.policy);
     if (!route.max_age && route.url != kHandoverUrl) route.max_age = plan.options.max_age;
-    if (route.max_age && *route.max_age <= Duration{0}) throw ConfigError("max_age: must be longer than 0");
+    if (!route.policy.every && route.url != kHandoverUrl) route.policy.every = plan.options.every;
+    require_valid(route.policy, route.max_age);
   }
   arrange_routes(routes, plan.connectors.check_url);
   if constexpr (kWithSubscriptions)
@@ -86,6 +86,7 @@ void assign_shared_destinations(StorePlan& plan, std::vector<std::shared_ptr<Sha
     known[same]->add_store();
     plan.destinations.push_back(known[same]);
     plan.gates.push_back(known[same]->gate()->with_own_pause());
+    plan.gates.back()->set_rest_length(route.policy.every.value_or(Duration{0}));
     restrict_to_handled_types(*plan.gates.back(), route, plan.log);
   }
 }

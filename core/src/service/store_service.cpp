@@ -148,6 +148,10 @@ bool StoreService::have_waiting_types_changed() {
 
 std::unique_ptr<Runner> StoreService::open_runner() {
   if (routes_.empty()) return nullptr;
+  // Such a source confirms a message only after its delivery, and its broker would not wait that long.
+  const auto rests = [](const RouteOptions& route) { return route.policy.every.has_value(); };
+  if (traits_.is_in_memory && !plan_.served.sources.empty() && std::ranges::any_of(plan_.served.routes, rests))
+    throw ConfigError("every: a source's events can't wait in memory for their round; give the relay a store on disk");
   const auto has_max_age = [](const RouteOptions& route) { return route.max_age.has_value(); };
   if (traits_.may_have_local_times && std::any_of(plan_.served.routes.begin(), plan_.served.routes.end(), has_max_age))
     plan_.log(LogLevel::warning, "the table's times may be local, so events expire up to " +

@@ -360,7 +360,11 @@ bool LeaseUpdater::execute_claim(ClaimPlan& plan) {
   if (claim.refused_by_gate > 0)
     next_work_at = std::min(next_work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
   exchange_outcome_.next_work_at.emplace_back(id, next_work_at);
-  if (claim.events.empty()) return false;
+  if (!claim.may_have_more && claim.events.size() < plan.max_deliveries) plan.pass.note_nothing_left();
+  if (claim.events.empty()) {
+    plan.lane->note_empty_claim(std::move(plan.pass), txn_.now);
+    return false;
+  }
   for (const Event& event : claim.events) claimed_bytes_ += content_bytes(event);
   SubscriptionProgress& progress = txn_.edit_progress(id);
   if (!plan.open_lease) progress.end_lease(options_.claim.owner);

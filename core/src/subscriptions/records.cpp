@@ -115,6 +115,7 @@ void visit_definition_fields(Member& member, Record& definition, Texts& where, P
   member("cancel_dead", one.cancel_dead);
   member("max_age", one.max_age);
   member("pause_after", one.pause_after);
+  member("every", one.every);
   member("secret", one.secret);
   member("old_secret", one.old_secret);
   member("old_secret_until", one.old_secret_until);

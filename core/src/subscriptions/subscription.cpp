@@ -110,8 +110,7 @@ void require_valid(const Subscription& subscription) {
   } catch (const ConfigError& error) {
     throw ConfigError(std::string("where: ") + error.what());
   }
-  require_valid(policy_of(subscription));
-  require_field(subscription.max_age.value_or(Duration{1}) > Duration{0}, "max_age", "must be longer than 0");
+  require_valid(policy_of(subscription), subscription.max_age);
   require_field(subscription.attempts.value_or(1) > 0, "attempts", "must be at least 1");
 }
 

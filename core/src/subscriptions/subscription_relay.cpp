@@ -58,6 +58,7 @@ class SubscriptionRelay::Impl {
   void look_everywhere() {
     for_each_scan([](auto& scan) { scan.restart_unthrottled(); });
     refresh_pacer_.make_due();
+    for (const auto& [id, worker] : workers_.all()) worker.gate().end_rest_by({});
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return open_leases_.size(); }
   void stop_lanes(void (Lane::*tell)() noexcept) {
@@ -463,7 +464,8 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
       result.more = result.more || room > 0;
     else
       next = std::min(next, when);
-    result.limited = result.limited || (worker.next_work_at <= now && open > now && !worker.gate().is_down());
+    result.limited = result.limited || (worker.next_work_at <= now && open > now && !worker.gate().is_down() &&
+                                        !worker.gate().is_resting(now));
   }
   step.work_due = next;  // Unlike `next_due`, it leaves out the scans.
   for_each_scan([&](const auto& scan) {

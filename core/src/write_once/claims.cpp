@@ -108,8 +108,8 @@ bool Connection::must_claim_rows(Timestamp time) const {
 /// Maintains the partition lease, and then passes the settlements and the claim on to the store in two cases:
 /// - The relay has no lease. The claim then takes events only if the metadata entry ("note") that lists all leases
 ///   still has the text `unleased_note`, which shows that no other relay has taken a lease meanwhile.
-/// - The relay has a lease but must claim rows, or wants the newest events, which its list lacks. The claim is then
-///   limited to the partitions that it still holds.
+/// - The relay has a lease but must claim rows, or wants events that its list lacks: the newest, or those behind a
+///   retry. The claim is then limited to the partitions that it still holds.
 ///
 /// Otherwise it returns nullopt, and leaves the settlements and the request to the caller.
 std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Settlement> settlements,
@@ -119,8 +119,9 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
   const std::size_t route = shared_->route_of(request);
   std::optional<std::string> unleased_note = shared_->maintain_lease(*inner_, request, time);
+  const bool needs_store = must_claim_rows(time) || request.newest_first || request.needs_followers;
   // A usual claim would take the events in flight again, so claim the rows of this worker's own ones first.
-  if (!unleased_note && (must_claim_rows(time) || request.newest_first) && !is_store_claim_safe(request)) {
+  if (!unleased_note && needs_store && !is_store_claim_safe(request)) {
     locked.unlock();
     claim_in_flight_rows(Duration{0});
     locked.lock();
@@ -130,9 +131,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
     restriction.allows = [&unleased_note](std::string_view note) { return note == *unleased_note; };
   } else {
     request.partitions.bits &= shared_->lease.held(route).bits;
-    if (!(must_claim_rows(time) || request.newest_first) || request.partitions.bits == 0 ||
-        !is_store_claim_safe(request))
-      return std::nullopt;
+    if (!needs_store || request.partitions.bits == 0 || !is_store_claim_safe(request)) return std::nullopt;
     std::vector needed(route + 1, Partitions{0});
     needed[route] = request.partitions;
     restriction = shared_->fenced_restriction(Scope::all, std::move(needed));

@@ -48,6 +48,7 @@ ordered_json route_health_json(const DestinationHealth& route) {
        {"limits", limits_json(state.limits), !state.limits.empty()},
        {"label", route.label, !route.label.empty()},
        {"rate", route.rate, !route.rate.empty()},
+       {"every", format_duration(route.every), route.every > Duration{0}},
        {"expired", route.expired, route.expired > 0},
        {"scheduled", route.scheduled, route.scheduled > 0}});
   if (state.endpoints_paused == 0) return object;

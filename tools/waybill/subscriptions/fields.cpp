@@ -236,6 +236,7 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
     {"max_age", set_max_age,
      [](const Subscription& one) { return text_or_null(one.max_age ? format_duration(*one.max_age) : ""); }},
     policy_field("pause_after"),
+    policy_field("every"),
 });
 
 }  // namespace

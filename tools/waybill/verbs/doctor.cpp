@@ -43,17 +43,17 @@ Examples:
   waybill doctor --store sqlite:events.db
   waybill doctor --store sqlite:events.db --json | jq 'select(.level != "ok")')";
 
-Finding backlog_finding(const StoreCounts& counts) {
+Finding backlog_finding(const StoreCounts& counts, std::span<const DestinationHealth> routes) {
   const StoreTotals totals = totals_of(counts);
   std::string depth = counted(counts.backlog.depth(), "unfinished event");
   if (const std::uint64_t more = totals.backlog - counts.backlog.depth(); more > 0)
     depth += " and " + std::to_string(more) + " for subscriptions";
   if (counts.unwritten > 0) depth += " (and " + std::to_string(counts.unwritten) + " delivered but not yet written)";
   if (totals.scheduled > 0) depth += " (and " + std::to_string(totals.scheduled) + " scheduled for later)";
-  if (!totals.oldest) return {Level::ok, "backlog", depth, {}};
-  const Duration age = age_of(*totals.oldest, counts.time);
-  const std::string seen = depth + ", the oldest from " + format_time(*totals.oldest);
-  if (age < kBacklogAgeWarning) return {Level::ok, "backlog", seen, {}};
+  const LongestWait wait = longest_wait(counts, routes);
+  if (!wait.since) return {Level::ok, "backlog", depth, {}};
+  const std::string seen = depth + ", the oldest from " + format_time(*wait.since);
+  if (age_of(*wait.since, counts.time) < kBacklogAgeWarning + wait.every) return {Level::ok, "backlog", seen, {}};
   return {Level::warning, "backlog", seen, "start a relay, or see what holds it: waybill list --status failed"};
 }
 
@@ -145,9 +145,22 @@ class FindingCollector {
       for (Finding& finding : rule_findings(store)) add(std::move(finding), strict);
     });
     StoreCounts counts;
-    run_check_catching_errors({"backlog", "dead"}, true, [&] {
+    std::exception_ptr uncounted;
+    try {
       counts = count_store(store);
-      add(backlog_finding(counts), true);
+    } catch (const StorageError&) {
+      uncounted = std::current_exception();
+    }
+    StoreHealth health;
+    std::exception_ptr unread;  // The error of read_health(), on which the later checks depend.
+    try {
+      health = read_health(store, counts);
+    } catch (const StorageError&) {
+      unread = std::current_exception();
+    }
+    run_check_catching_errors({"backlog", "dead"}, true, [&] {
+      if (uncounted) std::rethrow_exception(uncounted);
+      add(backlog_finding(counts, health.routes), true);
       backlog_level_ = findings.back().level;
       add_problems(dead_problems(counts), "dead", {dead}, "no dead events", true);
     });
@@ -156,15 +169,8 @@ class FindingCollector {
     run_check_catching_errors({"security"}, strict, [&] {
       for (Finding& finding : find_security_weaknesses(session.common, store)) add(std::move(finding), strict);
     });
-    StoreHealth health;
-    std::exception_ptr unread;  // The error of read_health(), on which the later checks depend.
     run_check_catching_errors({"routes"}, true, [&] {
-      try {
-        health = read_health(store, counts);
-      } catch (const StorageError&) {
-        unread = std::current_exception();
-        throw;
-      }
+      if (unread) std::rethrow_exception(unread);
       add_problems(health.problems, "routes", {no_route},
                    health.routes.empty() ? "no relay has run yet" : "every unfinished event has one", true);
     });

@@ -210,17 +210,22 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   add_list(app, "--critical", arguments.service.critical,
            "never cancel events of these types, whatever --cancel-dead and --max-age say")
       ->type_name("GLOB");
-  const auto set_max_age = [&arguments](const std::string& text) {
-    try {
-      arguments.service.max_age = parse_policy_duration(text);
-    } catch (const ConfigError& error) {
-      throw CLI::ValidationError("--max-age", error.what());
-    }
+  const auto add_route_default = [&app](const char* flag, std::optional<Duration>& value, const char* help) {
+    const auto set = [flag, &value](const std::string& text) {
+      try {
+        value = parse_policy_duration(text);
+      } catch (const ConfigError& error) {
+        throw CLI::ValidationError(flag, error.what());
+      }
+    };
+    app.add_option_function<std::string>(flag, set, help)->type_name("DURATION");
   };
-  app.add_option_function<std::string>("--max-age", set_max_age,
-                                       "cancel an event that is older than this instead of delivering it, on routes "
-                                       "without a max_age of their own; not for subscriptions; default: never")
-      ->type_name("DURATION");
+  add_route_default("--max-age", arguments.service.max_age,
+                    "cancel an event that is older than this instead of delivering it, on routes without a max_age of "
+                    "their own; not for subscriptions; default: never");
+  add_route_default("--every", arguments.service.every,
+                    "when all that is due has been sent, rest for this long, on routes without an `every` of their "
+                    "own; not for subscriptions; default: send each event at once");
 }
 
 void add_timing_options(CLI::App& app, RelayArguments& arguments) {

@@ -107,6 +107,8 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
      "later, from its scheduled time; default: never"},
     {"pause-after", "DURATION", kAddAndChangeActions,
      "pause a destination that has been down this long, until it is back; default: never"},
+    {"every", "DURATION", kAddAndChangeActions,
+     "when all that is due has been sent, rest for this long; default: send each event at once"},
     {"from", "START", "add",
      "where the subscription begins: now (the default), start (the oldest event kept), or a time"},
     {"unset", "FIELD", "change", "restores a setting's default; `--unset rate` undoes --rate", true},

@@ -37,6 +37,7 @@ struct RouteState {
   std::uint64_t expired{0};
   bool is_subscriptions_route{false};  ///< Its URL is kHandoverUrl, which a label would hide.
   bool replays{false};  ///< Subscribers get its delivered events from the store, in the order of their delivery.
+  Duration every{0};    ///< It rests for so long between its rounds.
 
   /// Returns the route's label, or else its URL without secrets.
   [[nodiscard]] std::string target() const;

@@ -61,6 +61,7 @@ export const kReasonTexts = {
   problem_lost: ["Events were lost ({name})", "有事件丢失（{name}）"],
   problem_not_due: ["{what} has no event that is due", "{what}没有到期的事件"],
   problem_rate: ["{what} takes at most {rate}", "{what}的速率上限为 {rate}"],
+  problem_resting: ["{what} sends in rounds, every {every}", "{what}分批发送，间隔为 {every}"],
   problem_count_error: ["The events can't be counted, so the statistics are old", "无法统计事件，以下数字已过时"],
 
   // The kinds that are said differently of one event

@@ -26,6 +26,7 @@ const kExamples = {
   deadline: "10s",
   max_age: "7d",
   pause_after: "1h",
+  every: "5m",
 };
 /** @type {Record<string, string[]>} */
 const kChoices = { order: ["", "none", "aggregate"], dead_head: ["", "block", "skip"], on_dead: ["keep", "cancel"] };
@@ -33,7 +34,7 @@ const kLong = ["where", "template", "header"];
 const kByLine = ["where", "header"];
 const kCredentials = ["header", "bearer_token"];
 const kRare = ["channel", "aggregate_type", "where", "fields", "template", "retry", "attempts", "rate", "max_age"];
-const kRarest = ["order", "dead_head", "on_dead", "breaker", "pause_after", "deadline"];
+const kRarest = ["order", "dead_head", "on_dead", "every", "breaker", "pause_after", "deadline"];
 
 /**
  * A glob of `where` and a header may hold commas, so each has a line.

@@ -61,6 +61,7 @@ export const kSubscriptionTexts = {
   of_dead_head: ["Behind a dead delivery", "死信之后的事件"],
   of_on_dead: ["Dead deliveries", "死信处理"],
   of_breaker: ["Pauses while it is down", "目标中断时的暂停间隔"],
+  of_every: ["Send in rounds, every", "分批发送的间隔"],
   of_pause_after: ["Pause when it is down for", "中断多久后自动暂停"],
   of_deadline: ["Deadline of a batch", "每批时限"],
   choice_default: ["as the relay has it", "跟随 relay"],
