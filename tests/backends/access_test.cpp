@@ -42,6 +42,21 @@ class ReadOnly {
   TempDir scratch;
 };
 
+TEST_CASE("a new store's files are closed to other users, and open to a group that shares their folder") {
+  const bool is_shared = GENERATE(false, true);
+  StoreFile file;
+  REQUIRE(::chmod(file.folder().c_str(), is_shared ? 02775 : 0755) == 0);
+  const mode_t before = ::umask(022);
+  const auto store = file.create();
+  append_many(*store, "E", 3);
+  ::umask(before);
+  REQUIRE(fs::exists(file.wal()));
+  for (const fs::directory_entry& one : fs::directory_iterator(file.folder())) {
+    INFO(one.path());
+    CHECK(static_cast<unsigned>(one.status().permissions()) == (is_shared ? 0660U : 0640U));
+  }
+}
+
 TEST_CASE_METHOD(ReadOnly, "read-only: questions work on a store that nobody else has open") {
   check_answers(as_nobody({"ask", file.url(), "E1"}));
   CHECK_FALSE(fs::exists(file.wal()));

@@ -86,12 +86,32 @@ void require_shared_memory(const std::string& path, const std::string& doing) {
                            "needs; nothing was changed. Put the file on one that can, such as ext4, F2FS or UBIFS");
 }
 
+/// Creates the store's file empty, because SQLite would let every user read it. The files beside it get its owner and
+/// mode. Errors are ignored, since opening the file reports them.
+/// - Its group may read it, as far as the umask allows, and other users may not.
+/// - In a folder that a group shares (setgid and group-writable, but not sticky), the group may also write it.
+/// - When root creates it in another user's folder, that user owns it.
+///
+/// It opens no descriptor. Closing one would drop the locks of any other thread that has opened the new file meanwhile.
+void create_private_file(const std::string& path) {
+  struct stat folder {};
+  if (::stat(path.substr(0, path.rfind('/') + 1).c_str(), &folder) != 0) return;
+  if (::mknod(path.c_str(), S_IFREG | 0640, 0) != 0) return;
+  if ((folder.st_mode & (S_ISGID | S_IWGRP | S_ISVTX)) == (S_ISGID | S_IWGRP))
+    ::fchmodat(AT_FDCWD, path.c_str(), 0660, AT_SYMLINK_NOFOLLOW);
+  [[maybe_unused]] const bool is_given =
+      ::geteuid() == 0 && folder.st_uid != 0 && ::lchown(path.c_str(), folder.st_uid, folder.st_gid) == 0;
+}
+
 std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options, BatchedIo& io) {
   try {
     if (options.mode == OpenMode::read_only) return open_read_only(options.path);
     const int create = options.mode == OpenMode::create ? SQLite::OPEN_CREATE : 0;
-    if (create != 0 && !is_on_disk(options.path))
-      require_shared_memory(real_path_of(options.path), "open '" + options.path + "'");
+    if (create != 0 && !is_on_disk(options.path)) {
+      const std::string path = real_path_of(options.path);
+      require_shared_memory(path, "open '" + options.path + "'");
+      create_private_file(path);
+    }
     return io.open(options.path, SQLite::OPEN_READWRITE | SQLite::OPEN_NOMUTEX | create);
   } catch (const SQLite::Exception& error) {
     if (options.mode != OpenMode::create && !is_on_disk(options.path))

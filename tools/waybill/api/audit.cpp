@@ -1,6 +1,8 @@
 #include "audit.hpp"
 
-#include <fstream>
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <nlohmann/json.hpp>
 
 #include "waybill/error.hpp"
@@ -27,11 +29,13 @@ Audit::Audit(std::string file, LogSink log) : file_(std::move(file)), log_(std::
   if (!file_.empty() && !append({})) throw ConfigError("can't write the audit file " + file_);
 }
 
-/// Opened for each line, so that the file may be moved away at any time.
+/// Opened for each line, so that the file may be moved away at any time. It has what operators search for, so
+/// other users may not read it.
 bool Audit::append(const std::string& line) {
-  std::ofstream stream(file_, std::ios::app);
-  stream << line << std::flush;
-  return stream.good();
+  const int file = ::open(file_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+  if (file < 0) return false;
+  const bool is_written = ::write(file, line.data(), line.size()) == static_cast<ssize_t>(line.size());
+  return ::close(file) == 0 && is_written;
 }
 
 void Audit::tell(const Operation& operation) noexcept {

@@ -2,8 +2,6 @@
 
 #include "store/store_setup.hpp"
 
-#include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -23,26 +21,6 @@ std::filesystem::path containing_folder(const std::string& path) {
 }
 
 bool is_absent(const std::string& path) { return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT; }
-
-/// Creates the store's file empty, if its folder calls for another owner or mode than SQLite would give it:
-/// - In a folder that a group shares (setgid and group-writable, but not sticky), the group may write the file.
-/// - When root creates it in another user's folder, that user owns it.
-///
-/// SQLite itself would use mode 0644 at most, whatever the umask, and it gives the -wal and -shm files the owner and
-/// mode of this one. Errors are ignored, because opening the store reports them.
-void precreate_store_file(const std::string& path) {
-  struct stat folder {};
-  if (::stat(containing_folder(path).c_str(), &folder) != 0) return;
-  const bool is_shared = (folder.st_mode & (S_ISGID | S_IWGRP | S_ISVTX)) == (S_ISGID | S_IWGRP);
-  const bool is_for_another = ::geteuid() == 0 && folder.st_uid != 0;
-  if (!is_shared && !is_for_another) return;
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-  if (file < 0) return;
-  struct stat made {};
-  if (is_shared && ::fstat(file, &made) == 0) ::fchmod(file, made.st_mode | S_IRGRP | S_IWGRP);
-  [[maybe_unused]] const bool given = is_for_another && ::fchown(file, folder.st_uid, folder.st_gid) == 0;
-  ::close(file);
-}
 
 Url without_recover_option(Url url) {
   std::erase_if(url.query, [](const auto& option) { return option.first == "recover"; });
@@ -99,14 +77,6 @@ void require_writable_store(const std::string& path) {
 
 }  // namespace
 
-std::unique_ptr<IEventRepository> create_store(const Session& session, const Url& url) {
-  const std::string path = store_file(url).path;
-  if (path.empty() || !is_absent(path)) return session.open(url, OpenMode::create);
-  precreate_store_file(path);
-  // With the option `recover`, the empty file that was just created would be taken for a damaged store.
-  return session.open(is_absent(path) ? url : without_recover_option(url), OpenMode::create);
-}
-
 void create_missing_tables(const Session& session, const ServiceOptions& flags) {
   try {
     apply_preset_to_unused_store(session);
@@ -117,7 +87,7 @@ void create_missing_tables(const Session& session, const ServiceOptions& flags) 
     if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
       session.log()(LogLevel::error, "the store that was at '" + path +
                                          "' is gone, with its events; `waybill restore` brings a backup back");
-    record_flags_as_rules(*create_store(session, session.store_url()), flags);
+    record_flags_as_rules(*session.open(session.store_url(), OpenMode::create), flags);
     session.log()(LogLevel::info, "created the tables of " + session.store_name());
   }
 }

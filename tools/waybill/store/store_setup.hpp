@@ -11,10 +11,6 @@ namespace waybill::cli {
 
 constexpr const char* kCreateTablesHelp = "create the tables if the store has none, as `waybill init` does";
 
-/// Creates the tables or brings them up to date. If root creates a SQLite file, it is given to the owner of its folder.
-/// In a folder that is set-group-ID, group-writable and not sticky, the new file is made group-writable too.
-[[nodiscard]] std::unique_ptr<IEventRepository> create_store(const Session& session, const Url& url);
-
 /// Implements `--create-tables`. Existing tables are kept: older programs may share them, their indexes were chosen,
 /// and this user may have no right to alter them.
 /// A new store gets the order and retention among the options that flags have set, or its preset would overrule them.

@@ -163,7 +163,7 @@ int run(const InitOptions& options, const Session& session) {
     print_plan(url, options, session);
     return kDone;
   }
-  const auto repository = create_store(session, url);
+  const auto repository = session.open(url, OpenMode::create);
   if (!options.origin.empty()) notes::kOrigin.write(*repository, options.origin);
   const StoreRules rules = read_rules(*repository);
   const std::string preset = rules.value("preset");
