@@ -167,7 +167,7 @@ class MysqlTls(Connecting):
             self.check(changed(url, tls="preferred"))
 
     @only_on("mariadb")
-    def test_token_is_handed_only_to_a_verified_server_unless_the_url_says_otherwise(self) -> None:
+    def test_password_is_handed_only_to_a_verified_server_unless_the_url_says_otherwise(self) -> None:
         certificate, key = new_certificate(self.folder, "localhost")
         token = "db:3306/?Action=connect&X-Amz-Security-Token=" + "hunter2%2F" * 500
         (self.folder / "token").write_text(token + "\r\n")
@@ -177,6 +177,8 @@ class MysqlTls(Connecting):
         verified = f"&tls=verify&tls_ca={certificate}"
         for options in "", "&tls=off", "&tls=required", verified + "&cleartext=no":
             self.check(url + options, "cleartext=yes")
+        (self.folder / "password").write_text("hunter2\n")
+        self.check(f"mysql://shop@localhost:{port}/shop?password_file=password", "cleartext=yes")
         self.check(url + "&tls=verify", "TLS failed")
         self.assertEqual(heard, [])
         for options in verified, "&tls=off&cleartext=yes", "&allowCleartextPasswords=true":

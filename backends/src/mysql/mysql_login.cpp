@@ -21,12 +21,10 @@ const char* c_str_or_null(const std::string& text) { return text.empty() ? nullp
 /// Connector/C sends it to any server that asks, and Oracle's library to none.
 ///
 /// If the option is not given, it is allowed where the server is known, by a verified certificate or a local socket.
-/// With Connector/C it is also allowed elsewhere, unless the password comes from `password_command`. That library has
-/// no switch for it, so it is given a list of the other authentication plugins.
+/// Connector/C has no switch for it, so it is given a list of the other authentication plugins.
 void apply_cleartext_option(MYSQL* mysql, const MysqlOptions& options) {
   const bool knows_server = options.tls == MysqlTls::verify || !options.socket.empty();
-  const bool is_allowed =
-      options.cleartext.value_or(knows_server || (kMariadbConnector && options.password_command.empty()));
+  const bool is_allowed = options.cleartext.value_or(knows_server);
 #ifdef MARIADB_PACKAGE_VERSION
   if (is_allowed) return;
 #if MARIADB_PACKAGE_VERSION_ID >= 30300

@@ -31,8 +31,8 @@ constexpr std::array<OptionSpec, 20> kMysqlOptions{{
      "PEM file of the client certificate; it makes required the default of tls"},
     {"client_key_file", OptionType::text, "", "PEM file of the client certificate's private key"},
     {"cleartext", OptionType::choice, "auto",
-     "whether the server may ask for the password itself, as for IAM, PAM and LDAP. auto: that of a password_command "
-     "only with tls=verify or a socket",
+     "whether the server may ask for the password itself, as for IAM, PAM and LDAP. auto: only with tls=verify or a "
+     "socket",
      "auto|yes|no"},
     {"connect_timeout", OptionType::duration, "5s", "how long to try to connect", "1s..10m"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},

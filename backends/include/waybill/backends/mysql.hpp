@@ -68,7 +68,7 @@ struct MysqlOptions {
   std::string client_cert_file{};
   std::string client_key_file{};
   /// Whether the server may ask for the password itself, as for IAM, PAM and LDAP. If it is empty, the server may with
-  /// MysqlTls::verify or a socket. With MariaDB's client library it also may if there is no password_command.
+  /// MysqlTls::verify or a socket.
   std::optional<bool> cleartext{};
 };
 
