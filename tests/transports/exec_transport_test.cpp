@@ -63,6 +63,14 @@ TEST_CASE("exec: a host that ignores SIGCHLD or reaps all children learns how it
   std::signal(SIGCHLD, before);
 }
 
+TEST_CASE("exec: a program inherits no descriptor of the relay, even one that a library has not marked") {
+  const int inheritable = ::dup(STDIN_FILENO);
+  const auto before = std::signal(SIGCHLD, GENERATE(false, true) ? SIG_DFL : SIG_IGN);
+  CHECK(run(shell("test ! -e /proc/self/fd/" + std::to_string(inheritable))).kind == Kind::delivered);
+  std::signal(SIGCHLD, before);
+  ::close(inheritable);
+}
+
 TEST_CASE("exec: the reason has the status and the end of what the program said") {
   const Outcome outcome = run(shell("echo to standard output; echo 'card refused' >&2; exit 3"));
   CHECK(outcome.reason == "sh ended with status 3: to standard output card refused");

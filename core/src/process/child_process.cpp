@@ -154,6 +154,8 @@ class SpawnAttributes {
 
   void redirect(int fd, int as) { posix_spawn_file_actions_adddup2(&actions_, fd, as); }
   void redirect_to_null(int fd) { posix_spawn_file_actions_addopen(&actions_, fd, "/dev/null", O_WRONLY, 0); }
+  /// Call it last. Not every library that the process uses marks its connections as close-on-exec.
+  void close_from(int fd) { posix_spawn_file_actions_addclosefrom_np(&actions_, fd); }
   [[nodiscard]] const posix_spawnattr_t* attributes() const { return &attributes_; }
   [[nodiscard]] const posix_spawn_file_actions_t* actions() const { return &actions_; }
 
@@ -194,6 +196,7 @@ class SpawnedProgram {
       command[0] = file;
       command.insert(command.begin(), {kShell, "-c", kStatusReportingScript, kShell});
     }
+    attributes.close_from(status.write.get() >= 0 ? kStatusFd + 1 : STDERR_FILENO + 1);
     const std::vector<char*> argv = c_string_pointers(command);
     const std::vector<char*> envp = c_string_pointers(environment);
     const int error =
