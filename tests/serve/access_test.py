@@ -1,16 +1,20 @@
 """Files of tokens, versions of TLS, foreign hosts, and what a server says about its own state."""
 
+import json
+import os
 import re
+import signal
 import socket
 import ssl
 import subprocess
 import unittest
 import warnings
 
-from server import PATIENCE, WAYBILL, Server, stop
+from server import PATIENCE, WAYBILL, Server, free_port, stop
 from world import World, event, eventually
 
 TOKEN = "0123456789abcdef#and-the-rest"
+STRANGER = 61001
 
 
 def speaks(port, version):
@@ -26,6 +30,26 @@ def speaks(port, version):
             return client.recv(100).startswith(b"HTTP/1.1 200")
     except (ssl.SSLError, ConnectionError):
         return False
+
+
+def is_listening(host, port):
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as client:
+        return client.connect_ex((host, port)) == 0
+
+
+def connect_as(user, host, port):
+    """A socket belongs to the user who has created it."""
+    os.seteuid(user)
+    try:
+        return socket.create_connection((host, port), PATIENCE)
+    finally:
+        os.seteuid(0)
+
+
+def status_for(user, host, port, path):
+    with connect_as(user, host, port) as client:
+        client.sendall(f"GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
+        return int(client.makefile("rb").readline().split()[1])
 
 
 class AccessTest(unittest.TestCase):
@@ -62,13 +86,13 @@ class AccessTest(unittest.TestCase):
             said = self.world.waybill("serve", "--check", "--tokens", "tokens", "--listen", address).stderr
             self.assertEqual("without TLS" in said, warns, said)
 
-    def test_old_tls_versions_are_logged_once_or_refused_by_tls_min_version(self):
+    def test_old_tls_versions_are_refused_unless_tls_min_version_allows_them_and_are_then_logged_once(self):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-subj", "/CN=localhost", "-keyout", "tls.key", "-out", "tls.pem"],
                        cwd=self.world.folder, check=True, capture_output=True)
         versions = [ssl.TLSVersion[name] for name in ("TLSv1", "TLSv1_1", "TLSv1_2", "TLSv1_3")]
         for lowest in range(4):
-            option = ["--tls-min-version", f"1.{lowest}"] if lowest else []
+            option = ["--tls-min-version", f"1.{lowest}"] if lowest != 2 else []
             server = Server(self.world, "--certificate", "tls.pem", "--key", "tls.key", *option)
             self.assertEqual([speaks(server.port, version) for version in versions * 2],
                              [minor >= lowest for minor in range(4)] * 2)
@@ -85,6 +109,37 @@ class AccessTest(unittest.TestCase):
         for path, host, status in (("/metrics", "localhost:9464", 200), ("/metrics", "other.example", 403),
                                    ("/livez", "other.example", 200)):
             self.assertEqual(self.world.ask("GET", path, headers={"Host": host}).status, status)
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can act as another user")
+    def test_without_tokens_other_users_get_only_metrics_and_probes(self):
+        self.world.put([event(1)])
+        for words, host in ((("serve",), "127.0.0.1"), (("serve",), "::1"), (("relay", "--to", "stdout:"), "127.0.0.1")):
+            port = free_port()
+            self.world.start(WAYBILL, *words, "--store", "sqlite:events.db", "--listen",
+                             f"[{host}]:{port}" if ":" in host else port,
+                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            eventually(lambda host=host, port=port: is_listening(host, port))
+            self.assertEqual(status_for(0, host, port, "/api/v1/events/E1"), 200)
+            self.assertEqual([status_for(STRANGER, host, port, path)
+                              for path in ("/api/v1/events/E1", "/metrics", "/livez")], [403, 200, 200])
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can act as another user")
+    def test_a_client_that_closes_its_socket_at_once_does_not_pass_for_root(self):
+        server = Server(self.world)
+        body = json.dumps(event(1))
+        server.process.send_signal(signal.SIGSTOP)
+        with connect_as(STRANGER, "127.0.0.1", server.port) as client:
+            client.sendall(f"POST /api/v1/events HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+                           f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+        server.process.send_signal(signal.SIGCONT)
+        self.assertEqual(server.post(event(2))[0], 201)
+        self.assertEqual(stop(server.process), 0)
+        self.assertNotIn("E1", self.world.waybill("list").stdout)
+
+    def test_the_audit_file_is_closed_to_other_users(self):
+        self.addCleanup(os.umask, os.umask(0o022))
+        Server(self.world, "--audit", "audit.log")
+        self.assertEqual((self.world.folder / "audit.log").stat().st_mode & 0o777, 0o640)
 
     def test_a_full_store_answers_503_and_is_not_ready_until_it_has_room_again(self):
         server = Server(self.world, store="sqlite:events.db?max_events=1")

@@ -8,13 +8,13 @@ from blocks import read_blocks
 from world import TOKENS, World, event
 
 SITE = "ops.example.com"
-LOCATION, PASSWORD, WITHOUT_TOKENS = (block.text for block in read_blocks(TESTS.parent / "docs/reference/serve.md")
-                                      if block.language == "nginx")
+LOCATION, PASSWORD = (block.text for block in read_blocks(TESTS.parent / "docs/reference/serve.md")
+                      if block.language == "nginx")
 BASIC = {"Authorization": "Basic " + base64.b64encode(b"anna:sesame").decode()}
 
 
 class ProxyTest(unittest.TestCase):
-    def start(self, tokens, in_location="", in_server=""):
+    def start(self, tokens, in_location=""):
         self.world = World()
         self.addCleanup(self.world.close)
         self.world.put([event(1)])
@@ -22,12 +22,12 @@ class ProxyTest(unittest.TestCase):
         (self.world.folder / "waybill.htpasswd").write_text("anna:{PLAIN}sesame\n")
         location = LOCATION.replace(":8080", f":{self.world.port}").replace("}", in_location + "}")
         self.world.port = free_port()
-        servers = f"server {{ listen 127.0.0.1:{self.world.port}; {in_server} {location} }}"
+        servers = f"server {{ listen 127.0.0.1:{self.world.port}; {location} }}"
         self.world.nginx(servers.replace("/etc/nginx", str(self.world.folder)), self.world.port)
 
-    def press_cancel(self, site=SITE, **headers):
-        """Sends what a browser sends for a button of the page at `site`."""
-        host = f"{site}:{self.world.port}"
+    def press_cancel(self, **headers):
+        """Sends what a browser sends for a button of the page."""
+        host = f"{SITE}:{self.world.port}"
         own = {"Host": host, "Origin": f"http://{host}", "Sec-Fetch-Site": "same-origin"}
         return self.world.ask("POST", "/waybill/api/v1/cancel", {"all": True}, headers={**own, **headers})
 
@@ -45,15 +45,7 @@ class ProxyTest(unittest.TestCase):
                                         (BASIC, TOKENS["read"], 403), (BASIC, TOKENS["operate"], 200)):
             self.assertEqual(self.press_cancel(**password, **{"Waybill-Token": token}).status, status)
 
-    def test_without_tokens_cross_origin_requests_are_refused(self):
-        self.start(tokens=False, in_location=PASSWORD, in_server=WITHOUT_TOKENS)
-        self.assertEqual(self.press_cancel().status, 401)
-        self.assertEqual(self.press_cancel("rebound.example", **BASIC).status, 421)
-        for foreign in ({"Origin": "http://other.example"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}):
-            self.assertEqual(self.press_cancel(**BASIC, **foreign).status, 403)
-        self.assertEqual(self.press_cancel(**BASIC).json["changed"], 1)
-
-    def test_a_misconfigured_proxy_without_tokens_is_refused_with_advice(self):
+    def test_a_proxy_without_tokens_is_refused_with_advice(self):
         for in_location, cause in (("", "Origin header"), ("proxy_set_header Host $http_host;", "Host header")):
             self.start(tokens=False, in_location=in_location)
             refusal = self.press_cancel()

@@ -20,8 +20,8 @@ class WatchPages {
     std::function<std::string()> readiness_problem;  ///< Returns why the work is not done, or an empty text.
   };
   /// With `access`, metrics are only for those who may read.
-  explicit WatchPages(Sources sources, std::optional<Access> access = {})
-      : callbacks_(std::move(sources)), access_(std::move(access)) {}
+  explicit WatchPages(Sources sources, const std::optional<Access>& access = {})
+      : callbacks_(std::move(sources)), access_(access ? std::optional(access->copy_for_metrics()) : std::nullopt) {}
 
   /// Returns nullopt for a request of any other path.
   [[nodiscard]] std::optional<HttpResponse> answer(const HttpRequest& request) const;

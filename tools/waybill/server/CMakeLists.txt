@@ -22,6 +22,7 @@ if(WAYBILL_WITH_SERVE)
     ../metrics/watch_pages.cpp
     access.cpp
     connection_limiter.cpp
+    peer_user.cpp
     eviction.cpp
     http_get.cpp
     http_server.cpp

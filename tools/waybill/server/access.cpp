@@ -1,5 +1,5 @@
-// Authenticates HTTP requests by bearer token and checks their roles. A server without tokens instead refuses requests
-// that another site's page has made a browser send.
+// Authenticates HTTP requests by bearer token and checks their roles. A server without tokens instead refuses other
+// users of the machine, and requests that another site's page has made a browser send.
 
 #include "server/access.hpp"
 
@@ -147,13 +147,22 @@ Access Access::read_only_copy() const {
   return limited;
 }
 
+Access Access::copy_for_metrics() const {
+  Access open = *this;
+  open.serves_other_users_ = true;
+  return open;
+}
+
 std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Role needed) const {
   if (tokens_.empty()) {
     if (const char* cause = cross_site_refusal(request))
-      return error_response(403, "foreign_origin",
-                            std::string{cause} +
-                                ", which a server without tokens refuses; start it with --tokens FILE, or set up the "
-                                "proxy as in docs/reference/serve.md, 'Behind a reverse proxy'");
+      return error_response(
+          403, "foreign_origin",
+          std::string{cause} + ", which a server without tokens refuses; start it with --tokens FILE");
+    if (request.is_from_other_user && !serves_other_users_)
+      return error_response(403, "other_user",
+                            "a server without tokens serves only its own user and root; start it with --tokens FILE, "
+                            "or a relay with --listen-tokens FILE");
     if (caller_without_token_.may(needed)) return caller_without_token_;
     return error_response(403, "wrong_role", "this server only shows; it changes nothing");
   }

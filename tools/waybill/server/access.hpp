@@ -39,8 +39,8 @@ struct Caller {
 /// Bearer tokens and the roles behind them. Thread-safe.
 class Access {
  public:
-  /// Nobody needs a token: for a server that only this machine reaches. Requests that a page of another origin made a
-  /// browser send are refused.
+  /// Nobody needs a token: for a server that only this machine reaches. Other users than the server's own and root
+  /// are refused, and so are requests that a page of another origin made a browser send.
   Access() = default;
   /// Lines of `ROLE NAME TOKEN`, ROLE being read, ingest, operate or manage, or several with commas between them.
   /// `#` begins a comment at the start of a line or behind a blank. Throws ConfigError, which names `path`.
@@ -49,6 +49,9 @@ class Access {
 
   /// Returns an Access whose callers may read at most.
   [[nodiscard]] Access read_only_copy() const;
+
+  /// Returns an Access that, without tokens, lets in every user of the machine.
+  [[nodiscard]] Access copy_for_metrics() const;
 
   /// Returns the caller, or the answer that refuses it: 401 without a known token, 403 without the role.
   [[nodiscard]] std::variant<Caller, HttpResponse> check(const HttpRequest& request, Role needed) const;
@@ -61,6 +64,7 @@ class Access {
     Caller caller;
   };
   std::vector<Token> tokens_;
+  bool serves_other_users_{false};
   Caller caller_without_token_{"local", {kRoles.begin(), kRoles.end()}};  ///< Who asks where there are no tokens.
 };
 

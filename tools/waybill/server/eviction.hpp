@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <list>
+#include <optional>
 #include <string>
 
 namespace waybill::server {
@@ -33,6 +34,7 @@ struct ConnectionSlot {
 
   int socket;
   std::string peer_address;
+  std::optional<bool> is_other_user{};  ///< See HttpRequest::is_from_other_user. The first request sets it.
   ConnectionPhase phase{ConnectionPhase::reading_headers};
   SteadyTime phase_started_at;  ///< The start of its phase.
   SteadyTime grace_until;  ///< The connection is not evicted before this, by when a prompt client has left its phase.

@@ -30,6 +30,7 @@
 
 #include "server/connection_limiter.hpp"
 #include "server/epoll_wakeup.hpp"
+#include "server/peer_user.hpp"
 #include "server/rate_limited_log.hpp"
 #include "server/sockets.hpp"
 #include "server/spool.hpp"
@@ -298,6 +299,11 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
   HttpRequest& request = incoming.request;
   request.method = method;
   request.path = url;
+  if (!incoming.slot.is_other_user) {
+    const std::optional<uid_t> user = peer_user_of(incoming.slot.socket);
+    incoming.slot.is_other_user = user != ::geteuid() && user != uid_t{0};
+  }
+  request.is_from_other_user = incoming.slot.is_other_user.value_or(true);
   MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, &add_field, &request.query);
   MHD_get_connection_values(connection, MHD_HEADER_KIND, &add_field, &request.headers);
   const std::string_view length = request.header("Content-Length");

@@ -22,6 +22,8 @@ struct HttpRequest {
   Fields query;      ///< The parameters are percent-decoded and in order.
   Fields headers;    ///< They are as sent, and in order.
   std::string body;
+  /// The client is not known to be a program of this machine that runs as the server's own user or as root.
+  bool is_from_other_user{false};
 
   /// Returns the first header of that name in any letter case, or an empty view.
   [[nodiscard]] std::string_view header(std::string_view name) const;
@@ -63,7 +65,7 @@ struct HttpServerOptions {
   ListenAddress address{};
   std::string certificate{};  ///< PEM text, with its chain. If it is empty, the server uses no TLS.
   std::string private_key{};  ///< PEM text.
-  TlsVersion min_tls_version{TlsVersion::v1_0};
+  TlsVersion min_tls_version{TlsVersion::v1_2};
   std::size_t max_body{16 << 20};                   ///< In bytes. A longer body is answered with 413.
   unsigned max_connections{512};                    ///< Further clients wait for one to end or be evicted.
   Duration head{std::chrono::seconds{9}};           ///< The limit for the TLS handshake and a request's headers.

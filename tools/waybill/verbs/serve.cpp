@@ -27,7 +27,7 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kServeExamples =
-    R"(Without --tokens only clients on 127.0.0.1 or ::1 are served. Each line of the file of tokens is ROLE NAME
+    R"(Without --tokens only its own user and root are served, on loopback. Each line of the file of tokens is ROLE NAME
 TOKEN. The role read may view events; ingest may submit them; operate may view, retry, cancel and archive them; manage
 may view them and manage subscriptions. GET /api/v1/openapi.json describes the API.
 
@@ -44,7 +44,7 @@ struct ServeArguments {
   std::string tokens_file;
   std::string certificate_file;
   std::string private_key_file;
-  std::string tls_min_version{"1.0"};
+  std::string tls_min_version{"1.2"};
   std::size_t max_body_bytes{16 << 20};
   std::string audit_file;
   std::vector<std::string> destinations;
@@ -216,7 +216,7 @@ Action define_serve(CLI::App& app, Session& session) {
       ->type_name("FILE");
   app.add_option("--key", arguments->private_key_file, "the certificate's private key, PEM")->type_name("FILE");
   add_choice(app, "--tls-min-version", arguments->tls_min_version, "VERSION", "1.0|1.1|1.2|1.3",
-             "the lowest version of TLS that clients may use; 1.2 is advised");
+             "the lowest version of TLS that clients may use");
   add_count(app, "--max-body", arguments->max_body_bytes, "the largest request body in bytes, also after decompression",
             {1024, 1 << 30});
   app.add_option("--audit", arguments->audit_file,
