@@ -14,7 +14,7 @@ waybill_sources_in(waybill_core src/store ages appender change_log claim_selecto
 waybill_sources_in(waybill_core src/flow delivery_policy destination_flow flow_control flow_limits gate gate_runs
   outage_note outage_watch rate_limit type_filter)
 waybill_sources_in(waybill_core src/relay age_limit batch_sender deliver_batch in_flight lane lane_settlements relay
-  pending_settlements relay_routes route_setup window window_invariants)
+  pending_settlements relay_routes route_setup silence_timer window window_invariants)
 waybill_sources_in(waybill_core src/runner connection_pool drain_coordinator heartbeat idle_workers relay_presence
   relay_runner runner shared_connections stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups

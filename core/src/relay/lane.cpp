@@ -284,11 +284,12 @@ bool Lane::check_slow_deliveries() {
 }
 
 // A transport ends a delivery at its budget, but a call that blocks, such as a C++ handler, can't be ended. The
-// heartbeat keeps its lease, so nothing else would tell of it.
+// heartbeat keeps its lease, so nothing else would tell of it. An upload that makes progress may take any time.
 void Lane::report_hanging_delivery(const WindowLoad& load, Duration now) {
   const Duration limit = options_.claim.lease + route_.timeout;
   std::optional<PausedEndpoint> found;
-  if (load.bytes_of_overdue_claims > 0)
+  if (has_progress_->exchange(false)) last_progress_at_ = now;
+  if (load.bytes_of_overdue_claims > 0 && now - last_progress_at_ >= limit)
     window_.for_each_unfinished([&](const Event& event, Duration age) {
       if (age < limit || found) return;
       found = {Endpoint::of({.event_type = true}, event).name({.event_type = true}),
@@ -350,7 +351,7 @@ void Lane::set_next_due(StepResult& result, Timestamp now) {
 bool Lane::deliver(Duration wait) {
   find_sender();
   ISender* const sender = this->sender().sender;
-  const DeliveryScope delivering(stop_, *route_.gate);
+  const DeliveryScope delivering(stop_, *route_.gate, has_progress_);
   try {
     if (is_delivery_paused()) window_.give_back();
     sender->advance(window_, window_.await_paced_start(wait));

@@ -161,6 +161,9 @@ class Lane {
   Duration last_held_events_at_{0};
   Timestamp store_time_at_stopwatch_zero_{};                ///< The store's time when the stopwatch showed 0.
   std::shared_ptr<const PausedEndpoint> hanging_delivery_;  ///< The delivery that the gate currently shows as hanging.
+  const std::shared_ptr<std::atomic<bool>> has_progress_{
+      std::make_shared<std::atomic<bool>>()};  ///< See DeliveryScope.
+  Duration last_progress_at_{0};
   /// When waiting events were last given back by check_slow_deliveries(). Until another event is added or begins,
   /// room() claims none in advance.
   std::optional<Duration> late_events_released_at_;

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "waybill/gate.hpp"
@@ -23,8 +24,8 @@ struct StopRequest {
 /// wrapped by other transports, including those that users have written.
 class DeliveryScope {
  public:
-  DeliveryScope(const StopRequest& request, const Gate& ended_by)
-      : stop(request), gate(ended_by), outer_(std::exchange(current, this)) {}
+  DeliveryScope(const StopRequest& request, const Gate& ended_by, const std::shared_ptr<std::atomic<bool>>& progress)
+      : stop(request), gate(ended_by), has_progress(progress), outer_(std::exchange(current, this)) {}
   ~DeliveryScope() { current = outer_; }
   DeliveryScope(const DeliveryScope&) = delete;
   DeliveryScope& operator=(const DeliveryScope&) = delete;
@@ -32,9 +33,14 @@ class DeliveryScope {
   static inline thread_local const DeliveryScope* current = nullptr;
   const StopRequest& stop;
   const Gate& gate;  ///< While this gate is paused, no further event may begin.
+  /// A SilenceTimer sets it. That may be on another thread or after the scope, so it keeps a share.
+  const std::shared_ptr<std::atomic<bool>>& has_progress;
 
  private:
   const DeliveryScope* outer_;
 };
+
+/// Returns how long ago any SilenceTimer of the process has last seen progress.
+[[nodiscard]] Duration since_last_progress();
 
 }  // namespace waybill

@@ -12,6 +12,7 @@
 #include <system_error>
 
 #include "relay/route_setup.hpp"
+#include "relay/stop_request.hpp"
 #include "runner/route_worker.hpp"
 #include "runner/unknown_commit_tracker.hpp"
 #include "waybill/detail/store_services.hpp"
@@ -338,7 +339,8 @@ Duration Runner::since_last_step() const {
   if (!heartbeat_.is_any_worker_running()) return longest;
   for (const auto& worker : workers_)
     if (!worker->ended) longest = std::max({longest, worker->status.since_last_step(), worker->blocked_for()});
-  return longest;
+  // A slow upload may block a worker for any time, and a watchdog's restart would only make it begin again.
+  return std::min(longest, since_last_progress());
 }
 
 std::string Runner::store_error() const {

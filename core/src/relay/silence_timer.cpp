@@ -1,0 +1,63 @@
+#include "waybill/detail/silence_timer.hpp"
+
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <array>
+
+#include "relay/stop_request.hpp"
+
+namespace waybill {
+namespace {
+
+constexpr int kLooksPerLimit = 8;
+std::atomic<Duration> last_progress_of_process{Duration::max()};
+
+}  // namespace
+
+Duration since_last_progress() {
+  const Duration at = last_progress_of_process;
+  const Duration now = steady_time();
+  return at <= now ? now - at : Duration::max();
+}
+
+namespace detail {
+
+SendQueue& SendQueue::add(int socket) noexcept {
+  // The kernel's tcp_info up to tcpi_bytes_acked, which glibc's lacks. Kernels before 4.1 leave it at 0.
+  std::array<std::uint64_t, 16> info{};
+  socklen_t size = sizeof info;
+  int unacknowledged = 0;
+  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, info.data(), &size) == 0) ::ioctl(socket, SIOCOUTQ, &unacknowledged);
+  taken += info.back();
+  waiting += static_cast<std::uint64_t>(unacknowledged);
+  return *this;
+}
+
+SilenceTimer::SilenceTimer(Duration limit, std::uint64_t taken)
+    : limit_(limit), last_queue_{taken}, next_look_at_(begun_at_ + limit / kLooksPerLimit) {
+  if (DeliveryScope::current != nullptr) relay_sees_progress_ = DeliveryScope::current->has_progress;
+}
+
+bool SilenceTimer::look(SendQueue queue) {
+  const Duration now = steady_time();
+  // Bytes that no look has found waiting were not held up, so the time went on something else.
+  const bool has_progress = queue.taken > last_queue_.taken && queue.waiting + last_queue_.waiting > 0;
+  last_queue_ = queue;
+  if (has_progress) last_progress_of_process = own_progress_at_ = restarted_at_ = now;
+  if (has_progress && relay_sees_progress_) *relay_sees_progress_ = true;
+  next_look_at_ = now + limit_ / kLooksPerLimit;
+  if (now < deadline()) next_look_at_ = std::min(next_look_at_, deadline());
+  return has_progress;
+}
+
+void SilenceTimer::wait_behind(const SilenceTimer& other) noexcept {
+  if (last_queue_.waiting > 0 && other.begun_at_ < own_progress_at_ + limit_) restarted_at_ = other.own_progress_at_;
+}
+
+}  // namespace detail
+}  // namespace waybill
