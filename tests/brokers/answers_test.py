@@ -35,9 +35,9 @@ class Answers(unittest.TestCase):
         self.store = f"sqlite:{self.folder}/{unique_name()}.db"
         waybill("init", self.store)
 
-    def delivers(self, *servers: Any, **more: str) -> bool:
+    def delivers(self, *servers: Any, event: str = EVENT, **more: str) -> bool:
         self.new_store()
-        waybill("put", self.store, stdin=EVENT)
+        waybill("put", self.store, stdin=event)
         self.log = waybill("relay", self.store, "--to", self.url(*servers, **more), "--drain", status=None,
                            env=ENVIRONMENT).stderr
         return self.is_delivered()
@@ -64,6 +64,11 @@ class Answers(unittest.TestCase):
     def confirms(self, *servers: Any, **more: Any) -> None:
         self.assertTrue(self.delivers(*servers, **more), self.log)
 
+    def takes_a_long_upload(self, server: Any) -> None:
+        """A timeout for the whole upload fails each try, and a busy machine, which stalls the link, only some."""
+        large = json.dumps(json.loads(EVENT) | {"event_payload": "x" * 600_000})
+        eventually(lambda: self.delivers(server.on_a_slow_link(), event=large, timeout="500ms"), lambda: self.log)
+
     def waits(self, reason: str, *servers: Any, **more: Any) -> None:
         self.assertFalse(self.delivers(*servers, **more), self.log)
         self.assertIn(reason, waybill("stats", self.store, "--json").stdout)
@@ -83,6 +88,9 @@ class Answers(unittest.TestCase):
 
 class Redis(Answers):
     pattern = "redis://{}/orders?"
+
+    def test_an_upload_that_makes_progress_outlasts_the_timeout(self) -> None:
+        self.takes_a_long_upload(scripted.Redis())
 
     def test_an_event_is_delivered_only_once_xadd_returns_an_entry_id(self) -> None:
         self.confirms(scripted.Redis())
@@ -163,6 +171,9 @@ class Redis(Answers):
 class Nats(Answers):
     pattern = "nats://{}/orders.{{topic}}?"
 
+    def test_an_upload_that_makes_progress_outlasts_the_timeout(self) -> None:
+        self.takes_a_long_upload(scripted.Nats('{"stream":"S", "seq":1}'))
+
     def test_a_single_nats_error_is_retried_and_is_not_an_outage(self) -> None:
         self.confirms(scripted.Nats('{"stream":"S", "seq":1}').at_first(answer='{"error":{"code":503}}'))
 
@@ -189,6 +200,9 @@ class Nats(Answers):
 class Mqtt(Answers):
     pattern = "mqtt://{}/orders?"
 
+    def test_an_upload_that_makes_progress_outlasts_the_timeout(self) -> None:
+        self.takes_a_long_upload(scripted.Mqtt(0))
+
     def test_a_single_mqtt_error_is_retried_and_is_not_an_outage(self) -> None:
         for code in (0x80, 0x97, None):
             self.confirms(scripted.Mqtt(0).at_first(code=code))
@@ -214,6 +228,9 @@ class Mqtt(Answers):
 class Amqp(Answers):
     pattern = "amqp://{}/?"
 
+    def test_an_upload_that_makes_progress_outlasts_the_timeout(self) -> None:
+        self.takes_a_long_upload(scripted.Amqp("ack"))
+
     def test_a_single_amqp_nack_is_retried_and_is_not_an_outage(self) -> None:
         self.confirms(scripted.Amqp("ack").at_first(outcome="nack"))
 
@@ -236,6 +253,9 @@ class Amqp(Answers):
 class Rocketmq(Answers):
     pattern = "rocketmq://{}/orders?"
 
+    def test_an_upload_that_makes_progress_outlasts_the_timeout(self) -> None:
+        self.takes_a_long_upload(scripted.Rocketmq())
+
     def test_a_single_rocketmq_error_is_retried_and_is_not_an_outage(self) -> None:
         for code in (1, 2, 10, 12):
             self.confirms(scripted.Rocketmq().at_first(code=code))
@@ -253,6 +273,10 @@ class Rocketmq(Answers):
 
 
 class Aws(Answers):
+    def test_an_upload_that_makes_progress_outlasts_the_timeout(self) -> None:
+        self.pattern = "sqs://{}/123456789012/orders?tls=no&region=us-east-1&"
+        self.takes_a_long_upload(scripted.Aws('{"Successful":[{"Id":"@"}]}'))
+
     def test_a_single_aws_error_is_retried_and_is_not_an_outage(self) -> None:
         for scheme, taken in [("sqs", '{"Successful":[{"Id":"@"}]}'),
                               ("sns", "<Successful><member><Id>@</Id></member></Successful>")]:

@@ -2,8 +2,10 @@
 
 import contextlib
 import ctypes
+import io
 import json
 import re
+import socket
 import socketserver
 import struct
 import threading
@@ -12,10 +14,30 @@ from dataclasses import dataclass, field
 from typing import Any, BinaryIO
 
 
+class SlowSource(io.RawIOBase):
+    """Reads at most 400 KB a second."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self.connection = connection
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        count = self.connection.recv_into(buffer, min(len(buffer), 8000))
+        time.sleep(count / 400_000)
+        return count
+
+
 class Scripted:
     """Listens on a free port of the loopback address until the stack ends."""
 
     _at_first: dict[str, Any] | None = None
+    _is_slow = False
+
+    def on_a_slow_link(self) -> Any:
+        self._is_slow = True
+        return self
 
     def at_first(self, **fields: Any) -> Any:
         """The first message is answered as if the fields had these values."""
@@ -26,14 +48,17 @@ class Scripted:
         return (self._at_first or {}).pop(name, getattr(self, name))
 
     def listen(self, stack: contextlib.ExitStack) -> Any:
-        talk = self.talk
+        talk, is_slow = self.talk, self._is_slow
 
         class Handler(socketserver.StreamRequestHandler):
             def handle(self) -> None:
                 with contextlib.suppress(OSError, struct.error, ValueError, IndexError):  # The client has left.
-                    talk(self.rfile, self.wfile)
+                    talk(io.BufferedReader(SlowSource(self.connection)) if is_slow else self.rfile, self.wfile)
 
         server = stack.enter_context(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler))
+        if is_slow:  # Otherwise the kernel would acknowledge a whole message before any of it is read.
+            server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
+            server.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         stack.callback(server.shutdown)
         self.address = f"127.0.0.1:{server.server_address[1]}"

@@ -72,6 +72,7 @@ bool HttpClient::share_poller(std::shared_ptr<IPoller>& poller, const std::funct
 
 bool HttpClient::idle() const noexcept { return impl_->under_way == 0; }
 bool HttpClient::has_answer() const noexcept { return !impl_->answers.empty(); }
+detail::SendQueue HttpClient::send_queue() const { return {}; }
 
 void HttpClient::start(std::size_t tag, Request /*request*/, std::chrono::milliseconds timeout) {
   const simulation::NextRequest& next = simulation::next_request();

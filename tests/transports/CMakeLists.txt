@@ -36,6 +36,7 @@ if(WAYBILL_WITH_HTTP)
     http_secrets_test.cpp
     http_server.cpp
     http_sharing_test.cpp
+    http_slow_link_test.cpp
     http_transport_test.cpp
     http_window_test.cpp)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_HTTP=1)

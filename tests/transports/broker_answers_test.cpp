@@ -4,6 +4,7 @@
 #include <future>
 #include <thread>
 
+#include "../../transports/src/broker/client_support.hpp"
 #include "support/store_calls.hpp"
 #include "support/virtual_time.hpp"
 #include "transports/played_window.hpp"
@@ -60,6 +61,8 @@ class AnsweringBroker {
   brokers::Hold hold{brokers::Hold::none};
   std::function<void()> on_connect{[] {}};
   std::function<void(const std::string&)> on_send{[](const std::string&) {}};
+  std::function<detail::SendQueue()> send_queue{[] { return detail::SendQueue{}; }};
+  std::string fatal;  ///< The broker hangs up at the event with this number, and confirms nothing that came with it.
   int connections{0};
   Numbers sent;
   std::map<std::string, std::size_t> tags;
@@ -73,9 +76,14 @@ class AnsweringBroker {
    public:
     void send(std::size_t tag, const brokers::Message& message) override {
       current->tags[message.id] = tag;
+      has_hung_up_ = has_hung_up_ || message.id == current->fatal;
       current->on_send(current->sent.emplace_back(message.id));
     }
     void collect(Duration wait, std::vector<Receipt>& taken) override {
+      if (has_hung_up_) {
+        current->receipts.clear();
+        throw brokers::ConnectionLost("it has hung up");
+      }
       if (current->receipts.empty()) std::this_thread::sleep_for(wait);
       for (Receipt& one : std::exchange(current->receipts, {})) taken.push_back(std::move(one));
     }
@@ -83,6 +91,10 @@ class AnsweringBroker {
       return current->keeps_order;
     }
     [[nodiscard]] brokers::Hold hold() const override { return current->hold; }
+    [[nodiscard]] detail::SendQueue send_queue() const override { return current->send_queue(); }
+
+   private:
+    bool has_hung_up_{false};
   };
 
   static inline AnsweringBroker* current{nullptr};  ///< A broker connects through a plain function.
@@ -285,6 +297,55 @@ TEST_CASE_METHOD(AnsweringBroker, "a message that runs out of time on a slow lin
   answer("b");
   CHECK(outcome_of("b").kind == Outcome::Kind::delivered);
   CHECK(sent == Numbers{"a", "b"});
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a broker's timeout counts from when it has last taken bytes") {
+  open("orders?timeout=4s");
+  send_queue = [end = steady_time() + 100s] {
+    return detail::SendQueue{.taken = static_cast<std::uint64_t>(std::min(steady_time(), end).count()), .waiting = 1};
+  };
+  add("large", "PAID", 20s);
+  add("behind", "PAID", 20s);
+  const auto took = time_of([&] { CHECK(outcome_of("large").kind == Outcome::Kind::unavailable); });
+  CHECK(took >= 104s);
+  CHECK(took < 106s);
+  CHECK(sent == Numbers{"large", "behind"});
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "the bytes of other messages win no time for one whose receipt is missing") {
+  open("orders?timeout=4s");
+  on_send = [this](const std::string& number) {
+    if (number != "lost") answer(number);
+  };
+  bool is_busy = true;
+  send_queue = [&] { return detail::SendQueue{.taken = sent.size(), .waiting = is_busy ? 1U : 0U}; };
+  add("lost");
+  const auto took = time_of([&] {
+    for (int number = 0; number < 1000 && !window.ended.contains("lost"); ++number) {
+      add(std::to_string(number));
+      const std::size_t before = sent.size();
+      std::this_thread::sleep_for(50ms);
+      work();
+      is_busy = sent.size() > before;
+    }
+  });
+  CHECK(took < 5s);
+}
+
+TEST_CASE_METHOD(AnsweringBroker, "a hang-up is in doubt only for the message that causes it when it is alone") {
+  open("{event_type}");
+  fatal = "bad";
+  on_send = [this](const std::string& number) { answer(number); };
+  for (const int sends : {3, 4}) {  // Its retry goes alone from the start, and only once.
+    for (const char* number : {"before", "bad", "behind"}) add(number);
+    const Outcome outcome = outcome_of("bad");
+    CHECK(outcome.kind == Outcome::Kind::unavailable);
+    CHECK(outcome.in_doubt);
+    CHECK(outcome_of("before").kind == Outcome::Kind::delivered);
+    CHECK(outcome_of("behind").kind == Outcome::Kind::delivered);
+    work();
+    CHECK(std::count(sent.begin(), sent.end(), "bad") == sends);
+  }
 }
 
 TEST_CASE_METHOD(AnsweringBroker, "at the shutdown deadline, a relay stops waiting for a broker's confirmations") {

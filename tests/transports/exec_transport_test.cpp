@@ -48,6 +48,16 @@ TEST_CASE("exec: the exit status says what became of the event") {
   CHECK(run(shell("kill -TERM $$")).kind == Kind::retry);
 }
 
+TEST_CASE("exec: the time limit counts from when the program has last read input") {
+  // The whole input fits into the pipe, whose writing end is then closed at once.
+  const Event event = sample_event("E1", "1", '"' + std::string(20'000, 'x') + '"');
+  ExecOptions options = shell(R"sh(while [ -n "$(head -c 1000)" ]; do sleep 0.05; done)sh");
+  options.time_limit = 400ms;
+  CHECK(eventually([&] { return run(options, event).kind == Kind::delivered; }));  // A busy machine fails some tries.
+  options.command.back() = "head -c 1000 >/dev/null; while echo talking; do sleep 0.05; done";
+  CHECK_THAT(run(options, event).reason, Contains("was killed"));
+}
+
 TEST_CASE("exec: a host that ignores SIGCHLD or reaps all children learns how its programs have ended") {
   const auto reap_all = [](int) {
     const int error = errno;

@@ -14,6 +14,7 @@
 #include "support/temp_dir.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/open.hpp"
+#include "waybill/detail/silence_timer.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/verdict.hpp"
 
@@ -161,6 +162,32 @@ TEST_CASE("a hanging handler is logged once, shows in the health check, and bloc
   release.set_value();
   CHECK(summary_after(std::chrono::seconds{5}).empty());
   CHECK(warnings == 1);
+}
+
+TEST_CASE("a delivery that makes progress keeps its lease, and hangs only from a lease after its last progress") {
+  using std::chrono::seconds;
+  const InVirtualTime time;
+  const Store store = init_store("memory:");
+  append_order_event(store, "large", "1");
+  std::atomic<int> calls{0};
+  HandlerRelay relay(store, {.workers = 2});
+  relay.on("PAID", [&](const Event&) {
+    ++calls;
+    detail::SilenceTimer timer(seconds{10});
+    for (std::uint64_t second = 0; second < 200; ++second) {
+      std::this_thread::sleep_for(seconds{1});
+      timer.look({.taken = std::min<std::uint64_t>(second, 120), .waiting = 1});
+    }
+  });
+  const std::jthread delivering = relay.start();
+  const auto summary_after = [&](Duration wait) {
+    std::this_thread::sleep_for(wait);
+    return judge_health(*store.connect(), {}).summary();
+  };
+  CHECK_THAT(summary_after(seconds{140}), !Catch::Contains("has not returned"));
+  CHECK_THAT(summary_after(seconds{50}), Catch::Contains("has not returned"));
+  CHECK(summary_after(seconds{20}).empty());
+  CHECK(calls == 1);
 }
 
 TEST_CASE("a handler relay that is used wrongly throws in the caller's thread") {

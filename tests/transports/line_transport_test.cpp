@@ -269,6 +269,25 @@ TEST_CASE("an event is delivered only with the last byte of its line") {
   CHECK(count_kind(outcomes, Kind::delivered) == line_feeds);
 }
 
+TEST_CASE("a reader that is slow with a long line is no outage, and gets the line once") {
+  Pipe pipe;
+  const auto transport = line_transport(pipe.writer());
+  const auto events = sample_events(1, '"' + std::string(200'000, 'x') + '"');
+  auto start = std::async(std::launch::async, [&] { return pipe.read(1000); });
+  // The reader may have been too late for the first batch.
+  CHECK(eventually([&] {
+    const bool has_read = start.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
+    if (has_read) start = std::async(std::launch::async, [&, text = start.get()] { return text + pipe.read(1); });
+    return transport->deliver(events, std::chrono::milliseconds{100}).front().kind == Kind::not_attempted;
+  }));
+  const std::string beginning = start.get();
+  CHECK(transport->deliver(events, std::chrono::milliseconds{20}).front().kind == Kind::unavailable);
+  auto rest = pipe.read_meanwhile();
+  CHECK(transport->deliver(events, kBudget).front().kind == Kind::delivered);
+  pipe.close_writer();
+  CHECK(lines_of(beginning + rest.get()).size() == 1);
+}
+
 TEST_CASE("a reader that stands still costs the budget, and gets each line once when it goes on") {
   Pipe pipe{GENERATE(Pipe::Size::usual, Pipe::Size::smallest, Pipe::Size::of_socket)};
   const auto transport = line_transport(pipe.writer());

@@ -6,6 +6,7 @@
 
 #include "transports/played_window.hpp"
 #include "transports/sample_events.hpp"
+#include "transports/slow_link.hpp"
 #include "transports/zmq_ack_bed.hpp"
 #include "transports/zmq_fixture.hpp"
 #include "waybill/transports/curve_keys.hpp"
@@ -44,6 +45,24 @@ TEST_CASE("an event is delivered when all required subscribers have acknowledged
   CHECK(kinds(bed.deliver(events)) == std::vector(500, kDelivered));
   CHECK(a.numbers() == names_of(events));
   CHECK(b.numbers() == names_of(events));
+}
+
+TEST_CASE("an event that is still on its way to a subscriber is neither sent again nor given up") {
+  CHECK(eventually([] {  // A busy machine, which makes the link stand still, fails some tries.
+    std::string said;
+    ZmqAckOptions options;
+    options.endpoint = "tcp://127.0.0.1:*";
+    options.required = {"a"};
+    options.resend = 400ms;
+    options.log = [&](LogLevel, std::string_view line) { said = line; };
+    const auto transport = make_zmq_ack_transport(options);
+    const SlowLink link(static_cast<std::uint16_t>(std::stoi(said.substr(said.rfind(':') + 1))),
+                        SlowLink::Slow::download);
+    const Member member("zmq+ack+tcp://" + link.host(), "a");
+    return transport->deliver(sample_events(1, payload_that_takes(1s)), 600ms).front().kind == kDelivered &&
+           transport->deliver(sample_events(1), kBudget).front().kind == kDelivered &&
+           link.carried < 2 * SlowLink::kPace;
+  }));
 }
 
 TEST_CASE("a required subscriber that is away makes the destination unavailable, whoever else is there") {

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
+#include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,7 +21,6 @@
 #include <condition_variable>
 #include <csignal>
 #include <cstdlib>
-#include <ctime>
 #include <filesystem>
 #include <iterator>
 #include <mutex>
@@ -29,6 +29,7 @@
 #include <string_view>
 #include <utility>
 
+#include "waybill/detail/silence_timer.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/routing.hpp"
 #include "waybill/transport.hpp"
@@ -37,8 +38,6 @@ extern char** environ;  // NOLINT: POSIX gives it no header of its own
 
 namespace waybill::detail {
 namespace {
-
-using SteadyClock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kSigtermGracePeriod{500};  ///< The time between SIGTERM and SIGKILL.
 constexpr const char* kShell = "/bin/sh";
@@ -101,34 +100,6 @@ bool open_pipe(Pipe& pipe) {
   pipe.write = Fd(ends[1]);
   return true;
 }
-
-/// Blocks SIGPIPE on this thread while it lives, and discards one that is raised meanwhile. Otherwise a write to a
-/// program that has closed its input would end this process.
-class SigpipeBlocker {
- public:
-  SigpipeBlocker() {
-    sigemptyset(&sigpipe_);
-    sigaddset(&sigpipe_, SIGPIPE);
-    sigset_t pending;
-    sigpending(&pending);
-    was_pending_ = sigismember(&pending, SIGPIPE) == 1;
-    pthread_sigmask(SIG_BLOCK, &sigpipe_, &previous_signal_mask_);
-  }
-  ~SigpipeBlocker() {
-    const timespec now{};
-    if (!was_pending_)
-      while (sigtimedwait(&sigpipe_, nullptr, &now) < 0 && errno == EINTR) {
-      }
-    pthread_sigmask(SIG_SETMASK, &previous_signal_mask_, nullptr);
-  }
-  SigpipeBlocker(const SigpipeBlocker&) = delete;
-  SigpipeBlocker& operator=(const SigpipeBlocker&) = delete;
-
- private:
-  sigset_t sigpipe_{};
-  sigset_t previous_signal_mask_{};
-  bool was_pending_{false};
-};
 
 /// The arguments of posix_spawn(): a new process group, default signal handling, and redirections.
 class SpawnAttributes {
@@ -203,21 +174,29 @@ class SpawnedProgram {
     pidfd_ = Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
     exit_status_pipe_ = std::move(status.read);
     input_ = std::move(input.write);
+    unread_input_ = std::move(input.read);
     output_ = std::move(output.read);
     ::fcntl(input_.get(), F_SETFL, O_NONBLOCK);
     ::fcntl(output_.get(), F_SETFL, O_NONBLOCK);
     return 0;
   }
 
-  /// Writes the input and reads the output until the program ends. Returns false if the deadline comes first. When the
-  /// delivery is interrupted, it sends SIGTERM and sets the deadline to kSigtermGracePeriod from then.
-  bool communicate(std::string_view input, SteadyClock::time_point deadline, std::string& output) {
-    for (;;) {
+  /// Writes the input and reads the output until the program ends. Returns false if `limit` passes in which it has read
+  /// nothing. When the delivery is interrupted, it sends SIGTERM and waits only for kSigtermGracePeriod from then.
+  bool communicate(std::string_view input, Duration limit, std::string& output) {
+    const std::size_t size = input.size();
+    for (SilenceTimer timer(limit);;) {
       if (is_delivery_interrupted() && !std::exchange(interrupted_, true)) {
         ::kill(-pid_, SIGTERM);
-        deadline = SteadyClock::now() + kSigtermGracePeriod;
+        timer = SilenceTimer(kSigtermGracePeriod);
       }
-      const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SteadyClock::now()).count();
+      if (!interrupted_ && timer.is_look_due()) {
+        int unread = 0;
+        ::ioctl(unread_input_.get(), FIONREAD, &unread);
+        const std::size_t waiting = input.size() + static_cast<std::size_t>(unread);
+        timer.look({size - waiting, waiting});
+      }
+      const auto left = std::chrono::ceil<std::chrono::milliseconds>(timer.deadline() - steady_time()).count();
       if (left <= 0) return false;
       if (input.empty()) input_.close();
       std::array<pollfd, 3> entries{
@@ -266,10 +245,8 @@ class SpawnedProgram {
   }
 
   void write_input(std::string_view& input) {
-    const SigpipeBlocker guard;
     const ssize_t count = ::write(input_.get(), input.data(), input.size());
     if (count > 0) input.remove_prefix(static_cast<std::size_t>(count));
-    if (count < 0 && errno != EAGAIN && errno != EINTR) input = {};  // it does not want the rest
   }
 
   void read_output(std::string& output) {
@@ -288,6 +265,9 @@ class SpawnedProgram {
   pid_t pid_{0};
   Fd pidfd_;
   Fd input_;
+  /// The program's end of that pipe. It shows how much is unread also after ours is closed. And while it is open, a
+  /// write to a program that has closed its input raises no SIGPIPE, which would end this process.
+  Fd unread_input_;
   Fd output_;
   Fd exit_status_pipe_;  ///< The pipe is open if a shell reports the status.
   bool interrupted_{false};
@@ -372,7 +352,6 @@ bool is_program(const std::string& name) { return !find_program(name).empty(); }
 RunResult run_program(const std::vector<std::string>& command, std::vector<std::string> environment,
                       const std::string& input, Duration limit, KeptOutput kept) {
   RunResult result;
-  const auto deadline = SteadyClock::now() + limit;
   RunningPrograms& runs = RunningPrograms::instance();
   result.ended = !runs.try_reserve_start();
   if (result.ended) return result;
@@ -383,7 +362,7 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
     return result;
   }
   runs.add(child.pid());
-  result.timed_out = !child.communicate(input, deadline, result.output_end);
+  result.timed_out = !child.communicate(input, limit, result.output_end);
   if (result.timed_out || child.is_interrupted()) child.kill();
   result.ended = runs.unregister_program(child.pid()) || child.is_interrupted();
   child.wait(result);

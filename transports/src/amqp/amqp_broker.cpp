@@ -12,8 +12,8 @@
 #include <map>
 
 #include "amqp/amqp_connection.hpp"
-#include "amqp/watchdog.hpp"
 #include "broker/client_support.hpp"
+#include "broker/socket_watchdog.hpp"
 #include "components.hpp"
 #include "waybill/quoting.hpp"
 
@@ -73,7 +73,10 @@ class AmqpProducer final : public IProducer {
   AmqpProducer(const Settings& settings, const Host& host)
       : connection_(settings, host, 0),
         watchdog_(api_.amqp_get_sockfd(connection_.state()), settings.timeout),
-        publishes_mandatory_(settings.options.text("no_subscriber") == "wait") {}
+        publishes_mandatory_(settings.options.text("no_subscriber") == "wait") {
+    // A request may wait behind a long upload, so the watchdog limits it in the library's place.
+    connection_.throw_on_error(api_.amqp_set_rpc_timeout(connection_.state(), nullptr));
+  }
 
   ~AmqpProducer() override {
     const linger discard{1, 0};  // Drop unsent bytes, which must not arrive after the message is resent.
@@ -90,6 +93,7 @@ class AmqpProducer final : public IProducer {
     if (std::string why = amqp_limit_violation(message, frame_bytes); !why.empty())
       return ready_receipts_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
     try {
+      const SocketWatchdog::Watch watch(watchdog_);
       Channel& channel = channel_for(message.topic);
       channel.unconfirmed[++channel.last_delivery_tag] = {tag, &message};
       publish(channel.number, message);
@@ -107,9 +111,14 @@ class AmqpProducer final : public IProducer {
     }
     receipts.insert(receipts.end(), ready_receipts_.begin(), ready_receipts_.end());
     ready_receipts_.clear();
-    if (!connection_error_.empty()) throw TransportError(blocked_reason_.empty() ? connection_error_ : blocked_reason_);
+    if (connection_error_.empty()) return;
+    if (blocked_reason_.empty()) throw ConnectionLost(connection_error_);
+    throw TransportError(blocked_reason_);
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override {
+    return detail::SendQueue{}.add(api_.amqp_get_sockfd(connection_.state()));
+  }
   [[nodiscard]] std::string trouble() const override { return blocked_reason_; }
   [[nodiscard]] Hold hold() const override {
     return blocked_reason_.empty() || blocked_notice_expiry_.has_expired() ? Hold::none : Hold::stall;
@@ -158,11 +167,10 @@ class AmqpProducer final : public IProducer {
     // A long type is still whole among the attributes.
     properties.type =
         amqp_bytes_view(whole_characters(std::string_view{message.type}.substr(0, kAmqpMaxShortStringBytes)));
-    connection_.throw_on_error(watchdog_.call_with_timeout([&] {
-      return api_.amqp_basic_publish(connection_.state(), channel, amqp_bytes_view(message.topic),
-                                     amqp_bytes_view(message.routing_key), publishes_mandatory_ ? 1 : 0,
-                                     /*immediate=*/0, &properties, amqp_bytes_view(message.body));
-    }));
+    connection_.throw_on_error(api_.amqp_basic_publish(connection_.state(), channel, amqp_bytes_view(message.topic),
+                                                       amqp_bytes_view(message.routing_key),
+                                                       publishes_mandatory_ ? 1 : 0,
+                                                       /*immediate=*/0, &properties, amqp_bytes_view(message.body)));
   }
 
   void handle_frame(const amqp_frame_t& frame) {
@@ -235,9 +243,9 @@ class AmqpProducer final : public IProducer {
       ready_receipts_.push_back({one.second.tag, names_some && !is_named(one) ? Receipt::Kind::again : blame, why});
     channel = Channel{channel.number};
     amqp_channel_close_ok_t answer{};
-    connection_.throw_on_error(watchdog_.call_with_timeout([&] {
-      return api_.amqp_send_method(connection_.state(), channel.number, AMQP_CHANNEL_CLOSE_OK_METHOD, &answer);
-    }));
+    const SocketWatchdog::Watch watch(watchdog_);
+    connection_.throw_on_error(
+        api_.amqp_send_method(connection_.state(), channel.number, AMQP_CHANNEL_CLOSE_OK_METHOD, &answer));
   }
 
   const RabbitApi& api_{librabbitmq()};

@@ -81,6 +81,7 @@ class BatchProducer final : public IProducer {
     if (!connection_error_.empty() && in_flight_.empty()) throw TransportError(connection_error_);
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override { return http_.send_queue(); }
   [[nodiscard]] std::string trouble() const override { return connection_error_; }
 
  private:

@@ -8,14 +8,15 @@
 
 #include <algorithm>
 #include <map>
-#include <unordered_set>
 #include <utility>
 
 #include "broker/binding.hpp"
 #include "broker/connector.hpp"
 #include "broker/late_receipts.hpp"
 #include "broker/producer_checkpoints.hpp"
+#include "broker/receipt_timer.hpp"
 #include "broker/repeats.hpp"
+#include "broker/suspects.hpp"
 #include "common/store_origin.hpp"
 #include "waybill/sender.hpp"
 #include "waybill/transports/broker.hpp"
@@ -28,9 +29,6 @@ constexpr std::size_t kMaxBodyBytesInFlight = std::size_t{4} << 20U;
 /// Nothing can wake a producer, so it waits only briefly while a new event could be sent.
 constexpr std::chrono::milliseconds kInitialReceiptPollWait{2};
 constexpr std::chrono::milliseconds kMaxReceiptPollWait{25};
-/// Before a connection is given up, its other messages get at least so long to be confirmed.
-constexpr std::chrono::milliseconds kReceiptGracePeriod{250};
-constexpr std::size_t kMaxSuspectEvents = 20'000;
 /// A connection that only waits for late receipts is closed after so long without an event. Probes come more often.
 constexpr std::chrono::minutes kMaxWaitForLateReceipts{10};
 
@@ -41,8 +39,7 @@ constexpr std::chrono::minutes kMaxWaitForLateReceipts{10};
 ///
 /// 1. An error may be transient or the start of an outage. The message is resent at once to find out (ResendPolicy).
 ///
-/// 2. The broker may refuse one of several messages without saying which. All of them become suspects, and each is sent
-/// again with nothing else in flight, so that only the one at fault is rejected.
+/// 2. The broker may refuse one of several messages, or hang up, without saying which is at fault (Suspects).
 ///
 /// 3. A delivery's time may run out while the broker is alive but slow. Reconnecting and resending would store the
 /// message twice. So the connection stays open for the late receipt, and LateReceipts remembers it for the event's next
@@ -96,6 +93,8 @@ class BrokerTransport final : public ITransport, private ISender {
     try {
       fill_slots();
       if (!in_flight_.empty()) await_receipts(wait);
+    } catch (const ConnectionLost& error) {
+      if (handle_collected_receipts()) handle_connection_loss(error.what(), /*may_be_due_to_message=*/true);
     } catch (const TransportError& error) {
       if (handle_collected_receipts()) handle_connection_loss(error.what());
     }
@@ -122,7 +121,7 @@ class BrokerTransport final : public ITransport, private ISender {
     const InFlightMessage& oldest = in_flight_.begin()->second;
     const Duration last_moment = std::min<Duration>(kReceiptGracePeriod, oldest.delivery->budget / 4);
     return send_mode_ == SendMode::concurrent && can_send_more() &&
-           now < std::min(overdue_at(), oldest.deadline - last_moment);
+           now < std::min(timer_.overdue_at(), oldest.deadline - last_moment);
   }
 
   void fill_slots() {
@@ -133,7 +132,7 @@ class BrokerTransport final : public ITransport, private ISender {
     for (const Time now = Clock::now(); may_begin_next_event(now);) {
       BegunEvent* next = window_->begin_next();
       if (next == nullptr) {
-        if (in_flight_.empty() && !suspect_event_numbers_.empty()) suspect_event_numbers_.clear();
+        if (in_flight_.empty()) suspects_.forget_unproven();
         return;
       }
       if (is_suspect(*next) && !in_flight_.empty()) {
@@ -144,9 +143,7 @@ class BrokerTransport final : public ITransport, private ISender {
     }
   }
 
-  [[nodiscard]] bool is_suspect(const BegunEvent& delivery) const {
-    return !suspect_event_numbers_.empty() && suspect_event_numbers_.contains(delivery.event->event_no);
-  }
+  [[nodiscard]] bool is_suspect(const BegunEvent& one) const { return suspects_.contains(one.event->event_no); }
 
   void send(BegunEvent& delivery) {
     Message message;
@@ -161,6 +158,8 @@ class BrokerTransport final : public ITransport, private ISender {
     }
     if (late_receipts_.consume_receipt(*delivery.event, message)) return window_->end(delivery, Outcome::delivered());
     if (is_suspect(delivery)) send_mode_ = SendMode::isolated;
+    // A hang-up on a kept connection proves nothing, and a new one costs less than sending a large message once more.
+    if (suspects_.has_failed_alone(delivery.event->event_no) && awaiting_late_receipt_.empty()) connector_.disconnect();
     for (const InFlightMessage* last = &pass_to_producer(delivery, std::move(message)); last != nullptr;)
       last = send_next_of_aggregate(*last);
   }
@@ -204,7 +203,7 @@ class BrokerTransport final : public ITransport, private ISender {
       idle_close_excused_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
       connector_.connect(delivery.budget);
       pending.sent_at = Clock::now();
-      restart_receipt_timer(pending.sent_at);
+      timer_.begin(pending.sent_at, delivery.budget);
     }
     receipt_poll_wait_ = kInitialReceiptPollWait;
     pending.is_sent = awaiting_late_receipt_.empty();
@@ -226,9 +225,14 @@ class BrokerTransport final : public ITransport, private ISender {
     // The late receipts have all come. The event that waited for them is put back, and is sent at its next turn.
     if (awaiting_late_receipt_.empty() && !in_flight_.begin()->second.is_sent)
       return put_back(extract_in_flight_messages());
-    if (hold() == Hold::quota)
-      restart_receipt_timer(last_receipt_at_ = Clock::now());  // Silence counts from the pause's end.
-    if (Clock::now() >= give_up_at()) end_overdue_deliveries();
+    const Time later = Clock::now();
+    if (hold() == Hold::quota) {  // Silence counts from the pause's end.
+      timer_.note_receipts(later);
+      timer_.restart(later);
+    }
+    if (timer_.sees_upload_go_on(*connector_.client(), later))
+      for (auto& [tag, pending] : in_flight_) pending.deadline = later + pending.delivery->budget;
+    if (later >= give_up_at()) end_overdue_deliveries();
   }
 
   /// Processes `receipts_`. Returns false if one of them says that the broker takes nothing, which ends the connection.
@@ -242,11 +246,11 @@ class BrokerTransport final : public ITransport, private ISender {
         if (receipt.kind == Receipt::Kind::confirmed)
           late_receipts_.note_confirmed(std::move(late.mapped().late_receipt_key), now);
         if (receipt.kind == Receipt::Kind::no_broker) down = receipt.reason;
-        restart_receipt_timer(now);
+        timer_.restart(now);
       }
       const auto found = in_flight_.find(receipt.tag);
       if (found == in_flight_.end()) continue;
-      longest_receipt_wait_ = std::max(longest_receipt_wait_, now - std::max(last_receipt_at_, found->second.sent_at));
+      timer_.note_wait(found->second.sent_at, now);
       if (receipt.kind == Receipt::Kind::no_broker) {
         down = receipt.reason;
         continue;
@@ -258,10 +262,10 @@ class BrokerTransport final : public ITransport, private ISender {
       in_flight_.erase(found);
     }
     receipts_.clear();
-    last_receipt_at_ = now;
+    timer_.note_receipts(now);
     idle_close_excused_until_ = {};
     receipt_poll_wait_ = kInitialReceiptPollWait;
-    if (!in_flight_.empty() && in_flight_.begin()->first != oldest) restart_receipt_timer(now);
+    if (!in_flight_.empty() && in_flight_.begin()->first != oldest) timer_.restart(now);
     if (down) handle_connection_loss(*down);
     return !down;
   }
@@ -269,7 +273,7 @@ class BrokerTransport final : public ITransport, private ISender {
   void handle_receipt(const Receipt& receipt, const InFlightMessage& pending, Time now) {
     BegunEvent& delivery = *pending.delivery;
     if (send_mode_ == SendMode::isolated && receipt.kind != Receipt::Kind::again)
-      suspect_event_numbers_.erase(delivery.event->event_no);
+      suspects_.remove(delivery.event->event_no);
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
         reported_partition_outage_ = false;
@@ -277,7 +281,10 @@ class BrokerTransport final : public ITransport, private ISender {
         resend_policy_.note_confirmed(pending.endpoint_entry->first, delivery.event->event_no);
         return window_->end(delivery, Outcome::delivered());
       case Receipt::Kind::suspect:
-        if (send_mode_ != SendMode::isolated) return put_back_suspect(delivery);
+        if (send_mode_ != SendMode::isolated) {
+          suspects_.add(delivery.event->event_no);
+          return window_->put_back(delivery);
+        }
         [[fallthrough]];
       case Receipt::Kind::rejected:
         return window_->end(delivery, Outcome::rejected(connector_.with_broker_address(receipt.reason)));
@@ -311,13 +318,6 @@ class BrokerTransport final : public ITransport, private ISender {
            resend_policy_.note_failure_and_may_resend(pending.endpoint_entry->first, pending.delivery->event->event_no);
   }
 
-  void put_back_suspect(BegunEvent& delivery) {
-    if (suspect_event_numbers_.size() >= kMaxSuspectEvents)
-      suspect_event_numbers_.clear();  // Those that another relay has taken would stay.
-    suspect_event_numbers_.insert(delivery.event->event_no);
-    window_->put_back(delivery);
-  }
-
   /// The topic has refused the message. If the topic's name depends on the aggregate, the relay can't pause that topic
   /// alone. The outcome is then marked as possibly the event's fault, and costs an attempt if others get through.
   [[nodiscard]] Outcome outcome_of_refusal(const std::string& reason) const {
@@ -329,22 +329,8 @@ class BrokerTransport final : public ITransport, private ISender {
 
   // Time limits
 
-  void restart_receipt_timer(Time now) {
-    receipt_timer_start_ = now;
-    longest_receipt_wait_ = {};
-  }
-
-  /// A message's time counts from when none before it is in flight, since on a slow link it waits behind those.
-  [[nodiscard]] Time overdue_at() const { return receipt_timer_start_ + timeout_; }
-
-  /// Returns when to stop waiting for the oldest message. A producer can't withdraw one message, so giving up ends all
-  /// that are in flight, and those may then arrive twice. So the wait goes on while receipts keep coming at their usual
-  /// pace, up to the oldest message's deadline.
   [[nodiscard]] Time give_up_at() const {
-    const auto moment =
-        std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kReceiptGracePeriod, 2 * longest_receipt_wait_));
-    const Time quiet = std::max(last_receipt_at_, in_flight_.rbegin()->second.sent_at) + moment;
-    return std::min(in_flight_.begin()->second.deadline, std::max(overdue_at(), quiet));
+    return std::min(in_flight_.begin()->second.deadline, timer_.give_up_at(in_flight_.rbegin()->second.sent_at));
   }
 
   /// Gives up on all messages in flight. Those that still have time are put back, and the others get an outcome.
@@ -353,9 +339,9 @@ class BrokerTransport final : public ITransport, private ISender {
   void end_overdue_deliveries() {
     const Time now = Clock::now();
     const InFlightMessage& oldest = in_flight_.begin()->second;
-    const bool is_silent = now >= overdue_at();
-    const bool lacked_time =
-        !is_silent && last_receipt_at_ >= oldest.sent_at && now - receipt_timer_start_ < oldest.delivery->budget / 2;
+    const bool is_silent = now >= timer_.overdue_at();
+    const bool lacked_time = !is_silent && timer_.last_receipt_at() >= oldest.sent_at &&
+                             now - timer_.started_at() < oldest.delivery->budget / 2;
     const std::string trouble = connector_.client()->trouble();
     const std::string reason = connector_.with_broker_address(
         (is_silent ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
@@ -394,22 +380,36 @@ class BrokerTransport final : public ITransport, private ISender {
   [[nodiscard]] Outcome outcome_without_receipt(const InFlightMessage& pending, const std::string& reason) const {
     if (pending.endpoint_entry->second.last_confirmed_at >= pending.sent_at)
       return {Outcome::Kind::not_attempted, reason, timeout_};
-    Outcome silent = Outcome::unavailable(reason);
-    silent.endpoint = endpoint_fields_;
-    silent.maybe_all = endpoint_fields_.any();
-    return silent;
+    return outcome_without_answer(reason);
+  }
+
+  [[nodiscard]] Outcome outcome_without_answer(const std::string& reason) const {
+    Outcome outcome = Outcome::unavailable(reason);
+    outcome.endpoint = endpoint_fields_;
+    outcome.maybe_all = endpoint_fields_.any();
+    return outcome;
   }
 
   // The end of a connection
 
-  /// Puts the messages in flight back for a new connection, or ends them as unavailable if this looks like an outage.
-  void handle_connection_loss(const std::string& reason) {
+  /// Puts the messages in flight back for a new connection, or ends them as unavailable if this is no passing fault. A
+  /// hang-up is in doubt, like HTTP's reset. That may cost an attempt, so it is said only of a message that was alone.
+  void handle_connection_loss(const std::string& reason, bool may_be_due_to_message = false) {
     const Time now = Clock::now();
+    if (in_flight_.empty() || now < idle_close_excused_until_) return put_back(drop_connection());
     // The oldest message stands for all. A failure to connect is an outage at once.
-    if (!in_flight_.empty() && now >= idle_close_excused_until_ &&
-        (connector_.client() == nullptr || !should_resend(in_flight_.begin()->second, now)))
+    const InFlightMessage& oldest = in_flight_.begin()->second;
+    if (connector_.client() != nullptr && !suspects_.has_failed_alone(oldest.delivery->event->event_no) &&
+        should_resend(oldest, now))
+      return put_back(drop_connection());
+    if (!may_be_due_to_message || !oldest.is_sent)
       return disconnect_and_end_all(Outcome::unavailable(connector_.with_broker_address(reason)));
-    put_back(drop_connection());
+    const bool is_alone = in_flight_.size() == 1;
+    for (const auto& [tag, pending] : in_flight_) suspects_.add(pending.delivery->event->event_no, is_alone);
+    if (!is_alone) return put_back(drop_connection());
+    Outcome outcome = outcome_without_answer(connector_.with_broker_address(reason));
+    outcome.in_doubt = true;
+    disconnect_and_end_all(outcome);
   }
 
   void put_back(const InFlightMessages& messages) {
@@ -459,16 +459,14 @@ class BrokerTransport final : public ITransport, private ISender {
   Duration receipt_poll_wait_{kInitialReceiptPollWait};
   bool was_pipelining_declined_{false};  ///< The client's last answer was that a follower must wait.
 
-  std::unordered_set<std::string> suspect_event_numbers_;
+  Suspects suspects_;
   SendMode send_mode_{SendMode::concurrent};
   ResendPolicy resend_policy_;
   LateReceipts late_receipts_;
   bool reported_partition_outage_{false};
 
-  Time last_receipt_at_{};
+  ReceiptTimer timer_{timeout_};
   Time last_gave_up_waiting_at_{};  ///< When keep_for_late_receipts() last ran.
-  Time receipt_timer_start_{};
-  Clock::duration longest_receipt_wait_{};  ///< The longest wait for a receipt since `receipt_timer_start_`.
   /// A connection that fails before this time was probably closed by the broker while it was idle, which is no outage.
   Time idle_close_excused_until_{};
 };

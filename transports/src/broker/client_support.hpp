@@ -11,6 +11,12 @@
 
 namespace waybill::brokers {
 
+/// An established connection has ended, and the broker has not said that it takes nothing. A message may be the cause.
+class ConnectionLost : public TransportError {
+ public:
+  using TransportError::TransportError;
+};
+
 /// Counts down to a deadline on the steady clock.
 class Countdown {
  public:

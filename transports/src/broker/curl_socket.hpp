@@ -48,6 +48,8 @@ class CurlSocket {
   /// What is appended here is sent by write().
   [[nodiscard]] std::string& output() { return queued_output_; }
 
+  [[nodiscard]] int descriptor() const noexcept { return socket_; }
+
   /// Writes as much as the socket takes, and returns what to poll for.
   pollfd write() {
     while (!unsent_bytes_.empty() || !queued_output_.empty()) {
@@ -83,7 +85,10 @@ class CurlSocket {
     if (code != CURLE_OK) fail(curl_error_buffer_[0] != '\0' ? curl_error_buffer_.data() : curl_easy_strerror(code));
   }
 
-  [[noreturn]] void fail(const std::string& reason) const { throw TransportError(reason + error_suffix_); }
+  [[noreturn]] void fail(const std::string& reason) const {
+    if (socket_ != CURL_SOCKET_BAD) throw ConnectionLost(reason + error_suffix_);
+    throw TransportError(reason + error_suffix_);
+  }
 
   std::string error_suffix_;
   std::array<char, CURL_ERROR_SIZE> curl_error_buffer_{};

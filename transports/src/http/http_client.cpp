@@ -52,6 +52,7 @@ class HttpClient::Impl {
 
   [[nodiscard]] bool idle() const noexcept { return free_.size() == transfers_.size() && answers_.empty(); }
   [[nodiscard]] bool has_answer() const noexcept { return !answers_.empty(); }
+  [[nodiscard]] detail::SendQueue send_queue() const { return pool_ ? pool_->send_queue() : detail::SendQueue{}; }
 
   Transfer& free_transfer() {
     if (!free_.empty()) return *free_.back();
@@ -67,7 +68,7 @@ class HttpClient::Impl {
     if (!pool_) pool_ = poller_->pool({}, options_.concurrency);
     Transfer& transfer = free_transfer();
     transfer.prepare(*pool_, tag, std::move(request), timeout);
-    if (!pool_->add(transfer.easy())) throw std::runtime_error("libcurl does not take the request");
+    if (!pool_->add(transfer.easy(), transfer.timer())) throw std::runtime_error("libcurl does not take the request");
     free_.pop_back();
   }
 
@@ -111,7 +112,7 @@ class HttpClient::Impl {
     Ended ended = transfer.ended(code);
     const bool needs_directory = transfer.prepare_with_directory(code);
     needs_directory_ = needs_directory_ || needs_directory;
-    if ((needs_directory || transfer.prepare_again(code)) && pool_->add(transfer.easy())) return;
+    if ((needs_directory || transfer.prepare_again(code)) && pool_->add(transfer.easy(), transfer.timer())) return;
     free_.push_back(&transfer);
     transfer.show_answer(ended);
     answers_.push_back(std::move(ended));
@@ -145,6 +146,7 @@ bool HttpClient::share_poller(std::shared_ptr<IPoller>& poller, const std::funct
 
 bool HttpClient::idle() const noexcept { return impl_->idle(); }
 bool HttpClient::has_answer() const noexcept { return impl_->has_answer(); }
+detail::SendQueue HttpClient::send_queue() const { return impl_->send_queue(); }
 
 void HttpClient::start(std::size_t tag, Request request, std::chrono::milliseconds timeout) {
   impl_->start(tag, std::move(request), timeout);

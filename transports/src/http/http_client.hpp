@@ -8,6 +8,7 @@
 
 #include "http/http_message.hpp"
 #include "http/http_outcome.hpp"
+#include "waybill/detail/silence_timer.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill::transports {
@@ -28,6 +29,9 @@ class HttpClient {
   [[nodiscard]] bool idle() const noexcept;
   /// Returns whether next() has an answer at once.
   [[nodiscard]] bool has_answer() const noexcept;
+  /// Returns the sum over the requests under way, including those of clients with which it shares connections.
+  [[nodiscard]] detail::SendQueue send_queue() const;
+  /// `timeout` counts from now, and anew whenever the upload makes progress.
   void start(std::size_t tag, Request request, std::chrono::milliseconds timeout);
   /// Waits until a request has ended; not when idle. nullopt: the delivery was interrupted, and all are abandoned.
   /// It also returns nullopt once `most` has passed or at wake(), and then the requests go on.

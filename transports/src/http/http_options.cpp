@@ -37,7 +37,9 @@ constexpr std::array<OptionSpec, 27> kHttpOptions{{
      "file with one Standard Webhooks secret on each line, whsec_… (HMAC-SHA256) or whsk_… (ed25519); every secret "
      "signs each request"},
     {"concurrency", OptionType::integer, "16", "how many requests may be under way at once", "1..1000"},
-    {"timeout", OptionType::duration, "10s", "time limit for one request, including the time to connect", "1ms..1h"},
+    {"timeout", OptionType::duration, "10s",
+     "time limit for one request, including the time to connect; it begins anew while the upload makes progress",
+     "1ms..1h"},
     {"connect_timeout", OptionType::duration, "5s", "time limit for connecting", "1ms..1h"},
     {"ca_file", OptionType::text, "", "PEM file of the authorities that are trusted, in place of the system's"},
     {"client_cert_file", OptionType::text, "", "PEM file of the client certificate for mutual TLS"},

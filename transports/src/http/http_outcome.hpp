@@ -25,6 +25,7 @@ struct Ended {
   std::string location{};     ///< answered; empty: none
   std::string body{};         ///< See Request::wants_body.
   std::string date{};         ///< The answer's Date, if it has that and a Retry-After.
+  Duration upload_time{0};    ///< For so long the request was seen to make progress, which its timeout did not count.
 };
 
 struct Verdict {

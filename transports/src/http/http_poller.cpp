@@ -29,11 +29,14 @@ HttpPoller::Pool::~Pool() {
     if (poller_.pool_of_descriptor_[at] == this) poller_.unwatch_socket(poller_.poll_descriptors_[at].fd);
 }
 
-int HttpPoller::Pool::on_socket(CURL* /*request*/, curl_socket_t socket, int what, void* self,
-                                void* /*assigned*/) noexcept try {
+int HttpPoller::Pool::on_socket(CURL* request, curl_socket_t socket, int what, void* self, void* /*assigned*/) noexcept
+    try {
   Pool& pool = *static_cast<Pool*>(self);
   const auto events = static_cast<short>((what == CURL_POLL_IN || what == CURL_POLL_INOUT ? POLLIN : 0) |
                                          (what == CURL_POLL_OUT || what == CURL_POLL_INOUT ? POLLOUT : 0));
+  // While it connects, a request may try several sockets. It reads only from the one that it keeps.
+  if (const auto found = pool.running_.find(request); found != pool.running_.end() && (events & POLLIN) != 0)
+    found->second.socket = socket;
   if (events == 0)
     pool.poller_.unwatch_socket(socket);
   else
@@ -62,9 +65,30 @@ bool HttpPoller::Pool::run_socket_action(curl_socket_t socket, int events) {
   return has_ended;
 }
 
+bool HttpPoller::Pool::add(CURL* request, detail::SilenceTimer& timer) {
+  running_[request] = {&timer};
+  next_check_at_ = std::min(next_check_at_, timer.next_look_at());
+  if (curl_multi_add_handle(handle_, request) == CURLM_OK) return true;
+  running_.erase(request);
+  return false;
+}
+
+void HttpPoller::Pool::time_out_at(CURL* request, Duration at) {
+  Duration& end = running_[request].latest_end;
+  end = std::min(end, at);
+  next_check_at_ = std::min(next_check_at_, at);
+}
+
+detail::SendQueue HttpPoller::Pool::send_queue() const {
+  detail::SendQueue queue;
+  for (const auto& [request, one] : running_) queue.add(one.socket);
+  return queue;
+}
+
 void HttpPoller::Pool::remove(CURL* request) noexcept {
   curl_multi_remove_handle(handle_, request);
-  deadlines_.erase(request);
+  running_.erase(request);
+  if (running_.empty()) next_check_at_ = Duration::max();
 }
 
 void HttpPoller::Pool::end(CURL* request, CURLcode code) {
@@ -75,15 +99,21 @@ void HttpPoller::Pool::end(CURL* request, CURLcode code) {
 }
 
 Duration HttpPoller::Pool::end_overdue_requests() {
-  Duration wait = Duration::max();
-  std::vector<CURL*> overdue;
   const Duration now = steady_time();
-  for (const auto& [request, at] : deadlines_) {
-    wait = std::min(wait, at - now);
-    if (at <= now) overdue.push_back(request);
+  if (now < next_check_at_) return next_check_at_ - now;
+  for (const auto& [request, one] : running_)
+    if (now >= one.timer->next_look_at() && one.timer->look(detail::SendQueue{}.add(one.socket)))
+      for (const auto& other : running_) other.second.timer->wait_behind(*one.timer);
+  std::vector<CURL*> overdue;
+  Duration next = Duration::max();
+  for (const auto& [request, one] : running_) {
+    const Duration deadline = std::min(one.timer->deadline(), one.latest_end);
+    next = std::min({next, deadline, one.timer->next_look_at()});
+    if (deadline <= now) overdue.push_back(request);
   }
+  next_check_at_ = next;
   for (CURL* const request : overdue) end(request, CURLE_OPERATION_TIMEDOUT);
-  return wait;
+  return next - now;
 }
 
 HttpPoller::HttpPoller() : wake_descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {

@@ -12,6 +12,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "waybill/detail/silence_timer.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill::transports {
@@ -38,15 +39,23 @@ class HttpPoller final : public IPoller {
     Pool(const Pool&) = delete;
     Pool& operator=(const Pool&) = delete;
 
-    [[nodiscard]] bool add(CURL* request) noexcept { return curl_multi_add_handle(handle_, request) == CURLM_OK; }
+    /// The request times out at the deadline of `timer`, which the pool shows its socket. libcurl's own timeout can't
+    /// be put off, and its limit on low speed counts what the kernel has taken, and the answer's bytes too.
+    [[nodiscard]] bool add(CURL* request, detail::SilenceTimer& timer);
     /// It does no harm if the request is not in the pool.
     void remove(CURL* request) noexcept;
-    /// Lets a request time out at this steady time, unless it ends sooner. libcurl can't shorten the timeout of one
-    /// that is under way. It may be called from libcurl's callbacks.
-    void time_out_at(CURL* request, Duration at) { deadlines_.emplace(request, at); }
+    /// Lets a request time out at this steady time at the latest. It may be called from libcurl's callbacks.
+    void time_out_at(CURL* request, Duration at);
+    [[nodiscard]] detail::SendQueue send_queue() const;
 
    private:
     friend class HttpPoller;
+    struct Running {
+      detail::SilenceTimer* timer;
+      int socket{-1};
+      Duration latest_end{Duration::max()};  ///< See time_out_at().
+    };
+
     static int on_socket(CURL* request, curl_socket_t socket, int what, void* self, void* assigned) noexcept;
     static int on_timer(CURLM* handle, long milliseconds, void* self) noexcept;
     /// Returns whether a request has ended.
@@ -58,7 +67,8 @@ class HttpPoller final : public IPoller {
     HttpPoller& poller_;
     CURLM* handle_;
     std::optional<Duration> timer_due_at_;  ///< libcurl wants to be called at this steady time.
-    std::map<CURL*, Duration> deadlines_;   ///< See time_out_at().
+    std::map<CURL*, Running> running_;
+    Duration next_check_at_{Duration::max()};  ///< Until then, end_overdue_requests() has nothing to do.
   };
 
   /// Throws TransportError if the process has no descriptor left, and so does pool().

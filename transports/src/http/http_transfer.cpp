@@ -69,7 +69,7 @@ void Transfer::put_off_directory_of_authorities() {
 }
 
 bool Transfer::prepare_with_directory(CURLcode code) {
-  if (code != CURLE_PEER_FAILED_VERIFICATION || directory_ == nullptr || !limit_to_time_left()) return false;
+  if (code != CURLE_PEER_FAILED_VERIFICATION || directory_ == nullptr || !has_time_left()) return false;
   return curl_easy_setopt(easy_, CURLOPT_CAPATH, std::exchange(directory_, nullptr)) == CURLE_OK;
 }
 
@@ -93,8 +93,7 @@ void Transfer::prepare(HttpPoller::Pool& pool, std::size_t tag, Request request,
   set(CURLOPT_HTTPHEADER, headers_.data());
   link_body();
   set(CURLOPT_FORBID_REUSE, 0L);
-  timeout_ = timeout;
-  set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
+  timer_ = detail::SilenceTimer(timeout);
   begun_ = std::chrono::steady_clock::now();
   if (std::exchange(fresh_, false)) set(CURLOPT_FRESH_CONNECT, 0L);
 }
@@ -103,7 +102,7 @@ bool Transfer::prepare_again(CURLcode code) {
   if (fresh_ || (code != CURLE_SEND_ERROR && code != CURLE_RECV_ERROR && code != CURLE_GOT_NOTHING)) return false;
   long connects = 0;
   curl_easy_getinfo(easy_, CURLINFO_NUM_CONNECTS, &connects);
-  if (connects != 0 || status() != 0 || !limit_to_time_left()) return false;
+  if (connects != 0 || status() != 0 || !has_time_left()) return false;
   fresh_ = true;
   is_connected_ = false;
   set(CURLOPT_FRESH_CONNECT, 1L);
@@ -114,6 +113,7 @@ Ended Transfer::ended(CURLcode code) {
   Ended ended;
   ended.tag = tag_;
   ended.status = status();
+  ended.upload_time = timer_.extension();
   // A body beyond the limit does not change what the status said.
   const bool cut = code == CURLE_WRITE_ERROR && received_ > options_.response_limit;
   if (code != CURLE_OK && !(cut && has_headers_) && !status_decides()) {
@@ -141,12 +141,6 @@ void Transfer::show_answer(const Ended& ended) const {
   line += " | " + std::to_string(received_) + " bytes";
   if (!head_.empty()) line += ": " + ended.reason;
   options_.debug(line);
-}
-
-bool Transfer::limit_to_time_left() {
-  const auto left = std::chrono::floor<std::chrono::milliseconds>(begun_ + timeout_ - std::chrono::steady_clock::now());
-  if (left.count() > 0) set(CURLOPT_TIMEOUT_MS, static_cast<long>(left.count()));
-  return left.count() > 0;
 }
 
 void Transfer::show_request() {
@@ -340,7 +334,7 @@ std::string Transfer::header(const char* name) const {
 
 void Transfer::describe_timeout(const std::string& text, Ended& ended) const {
   ended.kind = is_connected_ ? Ended::Kind::silent : Ended::Kind::away;
-  ended.reason = is_connected_ ? std::string{error_marks::kNoWholeAnswer} + " within " + format_duration(timeout_)
+  ended.reason = is_connected_ ? std::string{error_marks::kNoWholeAnswer} + " within " + format_duration(timer_.limit())
                                : std::string{error_marks::kNoConnection} + " in time: " + text;
 }
 

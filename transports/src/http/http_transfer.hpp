@@ -29,6 +29,7 @@ class Transfer final : public HttpPoller::Listener {
   Transfer& operator=(const Transfer&) = delete;
 
   [[nodiscard]] CURL* easy() const noexcept { return easy_; }
+  [[nodiscard]] detail::SilenceTimer& timer() noexcept { return timer_; }
   void on_end(CURLcode code) override { on_end_(*this, code); }
 
   /// Makes it trust the system's file of authorities alone, until a certificate needs their directory too.
@@ -39,7 +40,7 @@ class Transfer final : public HttpPoller::Listener {
   /// Returns true if the certificate was not trusted without that directory. The request is then ready to go again.
   [[nodiscard]] bool prepare_with_directory(CURLcode code);
 
-  /// The caller then adds easy() to `pool`.
+  /// The caller then adds easy() and timer() to `pool`.
   void prepare(HttpPoller::Pool& pool, std::size_t tag, Request request, std::chrono::milliseconds timeout);
 
   /// True when the request met only kept connections that the receiver had closed: it is then ready to go once more, on
@@ -51,8 +52,7 @@ class Transfer final : public HttpPoller::Listener {
   void show_answer(const Ended& ended) const;
 
  private:
-  /// Returns false if none is left.
-  [[nodiscard]] bool limit_to_time_left();
+  [[nodiscard]] bool has_time_left() const { return steady_time() < timer_.deadline(); }
 
   void show_request();
 
@@ -113,7 +113,7 @@ class Transfer final : public HttpPoller::Listener {
   std::size_t given_{0};              ///< The bytes of its body that give_body() has handed over.
   std::string no_expect_{"Expect:"};  ///< which would cost a whole round trip for nothing
   std::vector<curl_slist> headers_;
-  std::chrono::milliseconds timeout_{0};
+  detail::SilenceTimer timer_;
   std::chrono::steady_clock::time_point begun_;
   bool fresh_{false};        ///< it is on its second way
   std::string head_;         ///< of the answer's body

@@ -50,10 +50,10 @@ class HttpTransport final : public ITransport {
   /// Returns nullopt, with the outcome in `instead`, if there is no answer to judge the events by.
   [[nodiscard]] std::optional<Ended> send_part(Batch& batch, std::size_t first,
                                                std::span<const std::string_view> objects, Outcome& instead);
-  [[nodiscard]] std::optional<Ended> exchange(const Batch& batch, std::size_t first,
+  [[nodiscard]] std::optional<Ended> exchange(Batch& batch, std::size_t first,
                                               std::span<const std::string_view> objects, HttpCompression compression,
                                               Outcome& instead);
-  [[nodiscard]] Gzip ask_about_gzip(const Batch& batch, std::size_t first);
+  [[nodiscard]] Gzip ask_about_gzip(Batch& batch, std::size_t first);
   [[nodiscard]] Verdict verdict_of(Batch& batch, const Ended& ended, bool is_alone) const;
   [[nodiscard]] bool is_taken(const Ended& ended) const;
   /// How long a request may take that begins now; nullopt: none may begin, and why is in `instead`.
@@ -167,17 +167,19 @@ std::optional<Ended> HttpTransport::send_part(Batch& batch, std::size_t first,
   return std::nullopt;
 }
 
-std::optional<Ended> HttpTransport::exchange(const Batch& batch, std::size_t first,
-                                             std::span<const std::string_view> objects, HttpCompression compression,
-                                             Outcome& instead) {
+std::optional<Ended> HttpTransport::exchange(Batch& batch, std::size_t first, std::span<const std::string_view> objects,
+                                             HttpCompression compression, Outcome& instead) {
   const auto time = time_for_one(batch, instead);
   if (!time) return std::nullopt;
   client_.start(first, writer_.write_batch(batch.events[first], objects, compression, wall_clock()), *time);
-  return client_.next();
+  std::optional<Ended> ended = client_.next();
+  // Otherwise a batch that is refused after a long upload would never have the time to be halved.
+  if (ended) batch.deadline += ended->upload_time;
+  return ended;
 }
 
 // An empty batch has no bad event, so a receiver that reads gzip answers it alike in both forms.
-HttpTransport::Gzip HttpTransport::ask_about_gzip(const Batch& batch, std::size_t first) {
+HttpTransport::Gzip HttpTransport::ask_about_gzip(Batch& batch, std::size_t first) {
   Outcome unused;
   const std::optional<Ended> compressed = exchange(batch, first, {}, HttpCompression::gzip, unused);
   if (compressed && is_taken(*compressed)) return Gzip::read;

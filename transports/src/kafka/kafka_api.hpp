@@ -26,12 +26,14 @@ struct KafkaApi {
   WAYBILL_IMPORT(rd_kafka_conf_get);
   WAYBILL_IMPORT(rd_kafka_conf_new);
   WAYBILL_IMPORT(rd_kafka_conf_set);
+  WAYBILL_IMPORT(rd_kafka_conf_set_closesocket_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_dr_msg_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_error_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_log_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_oauthbearer_token_refresh_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_opaque);
   WAYBILL_IMPORT(rd_kafka_conf_set_rebalance_cb);
+  WAYBILL_IMPORT(rd_kafka_conf_set_socket_cb);
   WAYBILL_IMPORT(rd_kafka_conf_set_throttle_cb);
   WAYBILL_IMPORT(rd_kafka_ConfigEntry_name);
   WAYBILL_IMPORT(rd_kafka_ConfigEntry_value);

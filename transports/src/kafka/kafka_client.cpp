@@ -2,6 +2,9 @@
 
 #include "kafka/kafka_client.hpp"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -79,6 +82,29 @@ KafkaOwned<rd_kafka_conf_t> KafkaClient::make_configuration(const KafkaPropertie
   api_.rd_kafka_conf_set_error_cb(conf.get(), on_error);
   api_.rd_kafka_conf_set_log_cb(conf.get(), nullptr);  // it would write to standard error
   return conf;
+}
+
+void KafkaClient::track_sockets(rd_kafka_conf_t* conf) const {
+  api_.rd_kafka_conf_set_socket_cb(conf, [](int domain, int type, int protocol, void* opaque) {
+    auto& self = *static_cast<KafkaClient*>(opaque);
+    const std::lock_guard lock(self.sockets_mutex_);
+    const int socket = ::socket(domain, type | SOCK_CLOEXEC, protocol);
+    if (socket >= 0) self.sockets_.push_back(socket);
+    return socket;
+  });
+  api_.rd_kafka_conf_set_closesocket_cb(conf, [](int socket, void* opaque) {
+    auto& self = *static_cast<KafkaClient*>(opaque);
+    const std::lock_guard lock(self.sockets_mutex_);
+    std::erase(self.sockets_, socket);
+    return ::close(socket);
+  });
+}
+
+detail::SendQueue KafkaClient::send_queue_of_tracked_sockets() const {
+  const std::lock_guard lock(sockets_mutex_);
+  detail::SendQueue queue;
+  for (const int socket : sockets_) queue.add(socket);
+  return queue;
 }
 
 void KafkaClient::configure_sasl(rd_kafka_conf_t* conf) {

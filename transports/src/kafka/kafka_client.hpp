@@ -2,8 +2,10 @@
 // The base class of all Kafka clients here: the producer, the consumer, and the readers of `setup` and `reconcile`.
 
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "kafka/bearer_token.hpp"
 #include "kafka/kafka_api.hpp"
@@ -44,6 +46,9 @@ class KafkaClient {
   [[nodiscard]] Message message_from_record(const rd_kafka_message_t& record) const;
   /// Throws TransportError if this instance will never work again.
   void throw_if_fatally_failed() const;
+  /// Makes the library open and close its sockets through us, which is the only way to know them.
+  void track_sockets(rd_kafka_conf_t* conf) const;
+  [[nodiscard]] detail::SendQueue send_queue_of_tracked_sockets() const;
 
   const KafkaApi& api_{rdkafka()};
   const Settings& settings_;
@@ -59,6 +64,8 @@ class KafkaClient {
 
   bool is_login_or_tls_refused_{false};  ///< The login or the TLS handshake was refused.
   std::optional<BearerToken> prefetched_token_;
+  mutable std::mutex sockets_mutex_;  ///< The library's threads change `sockets_`.
+  std::vector<int> sockets_;
 };
 
 /// These return the library settings that the producer and the consumer need.

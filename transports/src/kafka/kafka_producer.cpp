@@ -84,6 +84,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     auto conf = make_configuration(kafka_producer_properties(settings_));
     api_.rd_kafka_conf_set_dr_msg_cb(conf.get(), on_delivery_report);
     api_.rd_kafka_conf_set_throttle_cb(conf.get(), on_throttle);
+    track_sockets(conf.get());
     const std::string partitioner = property(conf.get(), "partitioner");
     if (partitioner.starts_with("consistent")) partition_of_ = api_.rd_kafka_msg_partitioner_consistent;
     if (partitioner.starts_with("fnv1a")) partition_of_ = api_.rd_kafka_msg_partitioner_fnv1a;
@@ -148,6 +149,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
                                           : last_connection_error_;
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override { return send_queue_of_tracked_sockets(); }
   [[nodiscard]] Hold hold() const override { return throttle_pause_.has_expired() ? Hold::none : Hold::quota; }
 
  private:

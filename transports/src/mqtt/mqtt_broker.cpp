@@ -157,17 +157,17 @@ class MqttProducer final : public IProducer {
       session_.poll_once(wait);
     } catch (const TransportError& error) {
       pubacks_to_receipts(receipts);
-      // The broker does not say which message made it hang up. `suspect` has each of them sent again alone.
-      if (reason_code_blames_packet(session_.received().disconnect_reason_code))
-        for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
-      if (!is_mqtt_3_ || pending_.empty()) throw;
-      throw TransportError(std::string{error.what()} +
+      if (!is_mqtt_3_ || pending_.empty()) throw ConnectionLost(error.what());
+      throw ConnectionLost(std::string{error.what()} +
                            "; MQTT 3.1.1 gives no reason, but brokers hang up at a forbidden topic and at a message "
                            "that is too large, which max_packet would set aside");
     }
     pubacks_to_receipts(receipts);
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override {
+    return detail::SendQueue{}.add(api_.mosquitto_socket(session_.handle()));
+  }
   [[nodiscard]] std::string checkpoint() const override { return numbering_ ? numbering_->checkpoint() : ""; }
 
  private:

@@ -21,7 +21,7 @@
 namespace waybill::brokers {
 namespace {
 
-// These are seconds. An idle producer sends no pings, so the broker hangs up and the next event connects again.
+// These are seconds. A producer sends no pings, so the broker hangs up on an idle one. The next event connects again.
 constexpr std::uint16_t kProducerKeepAliveSeconds = 1200;
 constexpr std::uint16_t kConsumerKeepAliveSeconds = 30;
 constexpr Duration kMqttCloseTimeout = std::chrono::milliseconds{300};
@@ -144,7 +144,8 @@ void MqttSession::configure_tls(const Tls& tls) {
 }
 
 bool MqttSession::poll_once(Duration wait) {
-  throw_on_error(api_.mosquitto_loop_misc(handle()));
+  // A producer's ping would wait behind a long upload, and the library would then give the connection up.
+  if (!is_producer_) throw_on_error(api_.mosquitto_loop_misc(handle()));
   pollfd watched{api_.mosquitto_socket(handle()), POLLIN, 0};
   if (watched.fd < 0) throw_on_error(MOSQ_ERR_CONN_LOST);
   if (!received_.holds_back_pubacks && api_.mosquitto_want_write(handle())) watched.events |= POLLOUT;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "broker/socket_watchdog.hpp"
 #include "common/http_text.hpp"
 #include "components.hpp"
 #include "nats/nats_connection.hpp"
@@ -68,12 +69,18 @@ class NatsProducer final : public IProducer {
   NatsProducer(const Settings& settings, const Host& host)
       : allows_system_subjects_(settings.path.starts_with('$')),
         id_includes_subject_(!settings.options.given("message_id")),
-        connection_(connect_nats(settings, host)) {
+        connection_(connect_nats(settings, host, /*write_limit=*/std::chrono::hours{24})),
+        socket_(connection_.get(), host),
+        watchdog_(socket_.descriptor(), settings.timeout) {
     // If replies are forbidden, messages would be stored again and again without anybody hearing of it.
     require_nats_ok(api_.natsConnection_FlushTimeout(connection_.get(), ceil_milliseconds(settings.connect_timeout)));
     if (const std::string why = nats_last_error(connection_.get()); !why.empty()) throw TransportError(why);
   }
-  ~NatsProducer() override { api_.natsConnection_Close(connection_.get()); }
+  ~NatsProducer() override {
+    // Closing would first write what is buffered, for however long.
+    if (!pending_.empty()) ::shutdown(socket_.descriptor(), SHUT_RDWR);
+    api_.natsConnection_Close(connection_.get());
+  }
 
   void send(std::size_t tag, const Message& message) override {
     // Each request gets a new number for its reply subject. The tag won't do, because a caller may use it again, and a
@@ -98,17 +105,21 @@ class NatsProducer final : public IProducer {
     // the value of the option `message_id`.
     percent_encode(id_includes_subject_ ? message.key + '~' + message.topic : message.key, transports::kInHeader, id);
     if (!id.empty()) require_nats_ok(api_.natsMsgHeader_Add(request.get(), "Nats-Msg-Id", id.c_str()), "can't send");
+    const SocketWatchdog::Watch watch(watchdog_);
     const natsStatus status = api_.natsConnection_PublishMsg(connection_.get(), request.get());
     if (status == NATS_MAX_PAYLOAD)
       return replies_.add({number, Receipt::Kind::rejected, "the message is too large for the server's max_payload"});
-    require_nats_ok(status);
+    if (status != NATS_OK)
+      throw ConnectionLost("the connection is lost: " + std::string{api_.natsStatus_GetText(status)});
     needs_flush_ = true;
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     std::vector<Receipt> replies = replies_.take({});
-    // The library would wait a millisecond for more to send.
-    if (replies.empty() && std::exchange(needs_flush_, false)) api_.natsConnection_FlushTimeout(connection_.get(), 1);
+    if (replies.empty() && std::exchange(needs_flush_, false)) {  // The library would wait a millisecond for more.
+      const SocketWatchdog::Watch watch(watchdog_);
+      api_.natsConnection_FlushTimeout(connection_.get(), 1);
+    }
     if (replies.empty()) replies = replies_.take(std::min<Duration>(wait, std::chrono::milliseconds{100}));
     if (replies.empty()) throw_if_closed_or_forbidden(receipts);
     for (Receipt& reply : replies) {
@@ -120,16 +131,18 @@ class NatsProducer final : public IProducer {
     }
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override { return detail::SendQueue{}.add(socket_.descriptor()); }
   [[nodiscard]] std::string trouble() const override { return "no stream answers"; }
 
  private:
   /// Throws if the connection is lost or the server has reported an error. A message to a forbidden subject gets no
   /// reply, only such an error, and the library keeps just the last one. So the messages to the subject that it names
   /// fail, and all other pending ones are sent again on a new connection.
-  void throw_if_closed_or_forbidden(std::vector<Receipt>& receipts) const {
+  void throw_if_closed_or_forbidden(std::vector<Receipt>& receipts) {
+    const SocketWatchdog::Watch watch(watchdog_);  // The library's thread holds the connection's lock while it writes.
     const std::string why = nats_last_error(connection_.get());
     if (api_.natsConnection_IsClosed(connection_.get()))
-      throw TransportError("the connection is lost" + (why.empty() ? "" : ": " + why));
+      throw ConnectionLost("the connection is lost" + (why.empty() ? "" : ": " + why));
     if (why.empty()) return;
     const auto is_named = [&](const auto& one) { return why.ends_with('"' + one.second.message->topic + '"'); };
     if (std::any_of(pending_.begin(), pending_.end(), is_named))
@@ -142,6 +155,8 @@ class NatsProducer final : public IProducer {
   bool allows_system_subjects_;
   bool id_includes_subject_;
   NatsOwned<natsConnection> connection_;
+  NatsSocket socket_;
+  SocketWatchdog watchdog_;  ///< It limits writes in place of the library, which would cut off a long upload.
   NatsReplyInbox<Receipt> replies_{connection_.get(), nats_receipt};
   std::unordered_map<std::size_t, UnconfirmedMessage> pending_;
   std::size_t sent_count_{0};

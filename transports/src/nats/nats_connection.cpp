@@ -2,6 +2,14 @@
 
 #include "nats/nats_connection.hpp"
 
+#include <fcntl.h>
+#include <netdb.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdlib>
+
 #include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
 #include "waybill/json.hpp"
@@ -41,6 +49,20 @@ void configure_nats_tls(natsOptions* options, const Tls& tls, const Host& host) 
                     "client_cert_file and client_key_file");
 }
 
+/// Returns `ADDRESS:PORT` of one end of a socket, or "". `ask` is getsockname() or getpeername().
+std::string address_of_socket(int socket, int (*ask)(int, sockaddr*, socklen_t*)) {
+  sockaddr_storage address{};
+  socklen_t size = sizeof address;
+  auto* const any = reinterpret_cast<sockaddr*>(&address);
+  std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
+  if (ask(socket, any, &size) != 0 || (any->sa_family != AF_INET && any->sa_family != AF_INET6) ||
+      ::getnameinfo(any, size, host.data(), NI_MAXHOST, port.data(), NI_MAXSERV, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+    return {};
+  const std::string name = host.data();
+  return name.substr(0, name.find('%')) + ':' + port.data();  // The library leaves the scope out.
+}
+
 }  // namespace
 
 const NatsApi& libnats() {
@@ -58,7 +80,8 @@ void require_nats_ok(natsStatus status, std::string_view doing) {
   throw TransportError(std::string{doing} + ": " + why);
 }
 
-NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host) {
+NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host,
+                                       std::optional<Duration> write_limit) {
   const NatsApi& api = libnats();
   // The library is opened this late so that its threads inherit the program's blocked signals. 0 turns off spinning for
   // locks.
@@ -70,7 +93,7 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
   set(api.natsOptions_SetName(options, "waybill"));
   set(api.natsOptions_SetAllowReconnect(options, false));
   set(api.natsOptions_SetTimeout(options, ceil_milliseconds(settings.connect_timeout)));
-  set(api.natsOptions_SetWriteDeadline(options, ceil_milliseconds(settings.timeout)));
+  set(api.natsOptions_SetWriteDeadline(options, ceil_milliseconds(write_limit.value_or(settings.timeout))));
   const natsErrHandler keep_quiet = [](natsConnection*, natsSubscription*, natsStatus, void*) {};
   set(api.natsOptions_SetErrorHandler(options, keep_quiet, nullptr));
   const std::string& credentials = settings.options.text("creds_file");
@@ -93,6 +116,23 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
     set(api.natsOptions_SetToken(options, settings.password.c_str()));
   return create_nats_object("can't connect", api.natsConnection_Destroy, api.natsConnection_Connect, options);
 }
+
+// The library tells only the socket's address, so it is looked for among the descriptors of the process.
+NatsSocket::NatsSocket(natsConnection* connection, const Host& host) {
+  char* ip = nullptr;
+  int port = 0;
+  require_nats_ok(libnats().natsConnection_GetLocalIPAndPort(connection, &ip, &port));
+  const std::unique_ptr<char, void (*)(void*)> owned{ip, std::free};
+  const std::string local = std::string{ip} + ':' + std::to_string(port);
+  const long end = std::min(::sysconf(_SC_OPEN_MAX), 1L << 20);
+  for (int one = 0; one < end && descriptor_ < 0; ++one)
+    if (address_of_socket(one, ::getsockname) == local &&
+        address_of_socket(one, ::getpeername).ends_with(':' + std::to_string(host.port)))
+      descriptor_ = ::fcntl(one, F_DUPFD_CLOEXEC, 0);
+  if (descriptor_ < 0) throw TransportError("the connection is lost, or no file descriptor is left");
+}
+
+NatsSocket::~NatsSocket() { ::close(descriptor_); }
 
 std::string nats_last_error(natsConnection* connection) {
   const char* text = nullptr;

@@ -28,6 +28,7 @@ struct NatsApi {
   WAYBILL_IMPORT(natsConnection_Destroy);
   WAYBILL_IMPORT(natsConnection_FlushTimeout);
   WAYBILL_IMPORT(natsConnection_GetLastError);
+  WAYBILL_IMPORT(natsConnection_GetLocalIPAndPort);
   WAYBILL_IMPORT(natsConnection_GetMaxPayload);
   WAYBILL_IMPORT(natsConnection_IsClosed);
   WAYBILL_IMPORT(natsConnection_JetStream);
@@ -88,8 +89,25 @@ template <class Thing, class Create, class... Arguments>
 }
 
 /// The connection never reconnects by itself: what was buffered would arrive behind its repetition. Throws
-/// TransportError.
-[[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host);
+/// TransportError. A write may take `write_limit`, by default Settings::timeout, even if it makes progress.
+[[nodiscard]] NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& host,
+                                                     std::optional<Duration> write_limit = {});
+
+/// A descriptor of our own for the socket of a connection. The library may close its one at any time.
+class NatsSocket {
+ public:
+  /// Throws TransportError.
+  NatsSocket(natsConnection* connection, const Host& host);
+  ~NatsSocket();
+  NatsSocket(const NatsSocket&) = delete;
+  NatsSocket& operator=(const NatsSocket&) = delete;
+
+  [[nodiscard]] int descriptor() const noexcept { return descriptor_; }
+
+ private:
+  int descriptor_{-1};
+};
+
 /// Returns the last error that the server has sent, such as a denied permission, or an empty string.
 [[nodiscard]] std::string nats_last_error(natsConnection* connection);
 

@@ -90,6 +90,7 @@ class StreamProducer final : public IProducer {
       throw TransportError(pending_disconnect_reason_);
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override { return connection_.send_queue(); }
   [[nodiscard]] std::string trouble() const override {
     return hold() == Hold::stall ? replication_failure_ : pending_disconnect_reason_;
   }
@@ -216,7 +217,7 @@ class StreamProducer final : public IProducer {
   } catch (const TransportError& error) {
     if (first_message_larger_than(kMinQueryBufferLimitBytes) == nullptr) throw;
     const std::optional<std::size_t> limit = ask_for_buffer_limit();
-    if (!limit) throw TransportError(std::string{error.what()} + "; a message may exceed client-query-buffer-limit");
+    if (!limit) throw ConnectionLost(std::string{error.what()} + "; a message may exceed client-query-buffer-limit");
     if (const UnconfirmedMessage* large = first_message_larger_than(*limit))
       reject_oversized_and_throw(large->tag, "client-query-buffer-limit", receipts);
     throw;

@@ -120,7 +120,7 @@ Reply Connection::next_reply() {
       throw TransportError("the answer is not in Redis's protocol; check the port, and whether it needs rediss:");
     if (reply != nullptr) break;
     const std::string_view bytes = socket_.read();
-    if (bytes.empty() && !write_failure_.empty()) throw TransportError(write_failure_);
+    if (bytes.empty() && !write_failure_.empty()) throw ConnectionLost(write_failure_);
     if (bytes.empty()) return {nullptr, hiredis().freeReplyObject};
     bytes_without_reply_ += bytes.size();
     require_memory(hiredis().redisReaderFeed(reader_.get(), bytes.data(), bytes.size()) == REDIS_OK);

@@ -41,6 +41,7 @@ class Connection {
   void flush_and_wait(Duration wait);
   /// Returns nullptr if no further reply has come. A lost connection throws only after its last reply was taken.
   [[nodiscard]] Reply next_reply();
+  [[nodiscard]] detail::SendQueue send_queue() const { return detail::SendQueue{}.add(socket_.descriptor()); }
 
  private:
   Duration connect_timeout_;

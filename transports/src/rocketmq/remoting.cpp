@@ -24,6 +24,7 @@ class RemotingClient::Connection {
   }
 
   [[nodiscard]] bool is_idle() const { return unanswered_request_count_ == 0; }
+  [[nodiscard]] int descriptor() const { return socket_.descriptor(); }
 
   pollfd write() { return socket_.write(); }
 
@@ -93,6 +94,12 @@ Response RemotingClient::await(std::uint32_t id) {
   return std::move(responses_.extract(id).mapped());
 }
 
+detail::SendQueue RemotingClient::send_queue() const {
+  detail::SendQueue queue;
+  for (const auto& [address, connection] : connections_) queue.add(connection->descriptor());
+  return queue;
+}
+
 TopicRouteCache::TopicRouteCache(const Settings& settings, Access access) : settings_(settings), access_(access) {
   entries_.emplace(kAutoCreateTemplateTopic, query_name_servers(kAutoCreateTemplateTopic));
 }
@@ -122,9 +129,9 @@ TopicRouteCache::Entry TopicRouteCache::query_name_servers(const std::string& to
       if (route.code != ResponseCode::success) return {.refusal_reason = route.reason()};
       return {queues_of(route.body, access_),
               access_ == Access::write ? "no permission to write" : "no permission to read"};
-    } catch (const TransportError&) {
+    } catch (const TransportError& error) {
       name_server_index_ = (name_server_index_ + 1) % settings_.hosts.size();
-      if (tried == settings_.hosts.size()) throw;
+      if (tried == settings_.hosts.size()) throw TransportError(error.what());  // No message has made it hang up.
     }
   }
 }

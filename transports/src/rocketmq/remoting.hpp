@@ -28,6 +28,7 @@ class RemotingClient {
   [[nodiscard]] Responses exchange(Duration wait);
   /// Waits for one response, for Settings::timeout at most. Others are kept for exchange().
   [[nodiscard]] Response await(std::uint32_t id);
+  [[nodiscard]] detail::SendQueue send_queue() const;
 
  private:
   class Connection;

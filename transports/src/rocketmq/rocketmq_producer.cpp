@@ -81,6 +81,8 @@ class Producer final : public IProducer {
     for (Receipt& refusal : std::exchange(failure_receipts_, {})) receipts.push_back(std::move(refusal));
   }
 
+  [[nodiscard]] detail::SendQueue send_queue() const override { return brokers_.send_queue(); }
+
  private:
   void add_failure_receipt(UnconfirmedMessage sent, Receipt::Kind kind, const std::string& reason) {
     failure_receipts_.push_back({sent.tag, kind, "topic '" + sent.message->topic + "': " + reason});

@@ -85,6 +85,20 @@ class detail::LineOutput {
     }
   }
 
+  /// Returns the position that the reader has certainly reached. The unread bytes may include those of another writer,
+  /// and a local socket counts its buffers and not their bytes. Node.js gives its children such sockets in place of
+  /// pipes.
+  [[nodiscard]] std::int64_t position_of_reader() const {
+    const std::int64_t written = position_;  // Before the unread bytes are counted, since another worker may write.
+    int unread = 0;
+    if (S_ISFIFO(type_)) ::ioctl(fd_, FIONREAD, &unread);
+    if (S_ISSOCK(type_)) {
+      ::ioctl(fd_, TIOCOUTQ, &unread);
+      if (wait_for(0, Clock::now())) return Taken{}.position;  // Closing a socket discards what was unread.
+    }
+    return written - unread;
+  }
+
   /// Notes the position of a line that is in the output though its event is not delivered. Losing a note costs a
   /// repeat.
   void remember(LineKey line, std::int64_t position) {
@@ -140,19 +154,6 @@ class detail::LineOutput {
       }
     }
     return written;
-  }
-
-  /// The result may be too low, but never too high: the unread bytes may include those of another writer, and a local
-  /// socket counts its buffers and not their bytes. Node.js gives its children such sockets in place of pipes.
-  [[nodiscard]] std::int64_t position_of_reader() const {
-    const std::int64_t written = position_;  // Before the unread bytes are counted, since another worker may write.
-    int unread = 0;
-    if (S_ISFIFO(type_)) ::ioctl(fd_, FIONREAD, &unread);
-    if (S_ISSOCK(type_)) {
-      ::ioctl(fd_, TIOCOUTQ, &unread);
-      if (wait_for(0, Clock::now())) return Taken{}.position;  // Closing a socket discards what was unread.
-    }
-    return written - unread;
   }
 
   /// After an error the kernel may have dropped the bytes, and a later sync would not tell.
@@ -260,6 +261,7 @@ Outcome LineTransport::add(Batch& batch, const Event& event) {
 
 std::vector<Outcome> LineTransport::deliver(std::span<const Event> events, Duration budget) {
   Batch batch{LineOutput::Clock::now() + budget, output_->remembers_any(), final_error_};
+  const std::int64_t position_at_start = output_->position_of_reader();
   std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) { return add(batch, event); });
   if (batch.positions.empty()) return outcomes;
   flush(batch);
@@ -278,6 +280,11 @@ std::vector<Outcome> LineTransport::deliver(std::span<const Event> events, Durat
     if (end && may_yet_be_taken) output_->remember(key_of(events[at]), *end);
     outcomes[at] = outcome_of_error(error);
   }
+  // A slow reader is no outage. The batch ends all the same, so that what was read is recorded. The lines that are on
+  // their way are remembered, so the next batch goes on where this one has stopped.
+  if (error == EAGAIN && taken.position > position_at_start)
+    for (Outcome& outcome : outcomes)
+      if (outcome.kind == Outcome::Kind::unavailable) outcome.kind = Outcome::Kind::not_attempted;
   hold_back_followers(events, outcomes);
   return outcomes;
 }

@@ -21,6 +21,7 @@ constexpr int kMostReturns = 5;  ///< of a subscriber that comes back again and 
 constexpr std::chrono::seconds kAway{5};            ///< without a hello, which comes each second
 constexpr std::chrono::milliseconds kGrace{500};    ///< for a subscriber that is just connecting again
 constexpr std::chrono::milliseconds kBusyLook{20};  ///< while items are open
+constexpr std::chrono::seconds kUploadLookSpan{1};  ///< A delivery may have far less time than `resend`.
 
 }  // namespace
 
@@ -43,7 +44,10 @@ AckServer::~AckServer() {
 
 void AckServer::add(std::vector<AckItem> items) {
   const std::lock_guard lock(mutex_);
-  if (items_.empty()) busy_since_ = SteadyClock::now();
+  if (items_.empty()) {
+    busy_since_ = SteadyClock::now();
+    upload_ = detail::SilenceTimer(std::min<Duration>(resend_, kUploadLookSpan));
+  }
   for (AckItem& item : items) items_.emplace_back(std::move(item));
   for (auto& [name, peer] : peers_) peer.states.resize(items_.size(), State::unsent);
   bell_.ring();
@@ -53,7 +57,7 @@ AckNews AckServer::await(Duration wait) {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, wait, [this] { return woken_ || !news_.delivered.empty() || is_stuck(); });
   woken_ = false;
-  return {std::exchange(news_.delivered, {}), is_stuck(), news_.progress_at, who_is_away()};
+  return {std::exchange(news_.delivered, {}), is_stuck(), news_.progress_at, who_is_away(), news_.uploaded_at};
 }
 
 void AckServer::wake() {
@@ -85,6 +89,7 @@ void AckServer::run() {
     listener_.connections().look([this](int connection) { on_end(connection); });
     read_messages();
     busy = !items_.empty();
+    if (busy) watch_upload();
     for (auto& [name, peer] : peers_) send_open(peer);
     note_deliveries();
     if (!news_.delivered.empty() || is_stuck()) changed_.notify_all();
@@ -107,6 +112,7 @@ void AckServer::drop_first(std::size_t count) {
   const auto length = static_cast<std::ptrdiff_t>(count);
   items_.erase(items_.begin(), items_.begin() + length);
   first_sequence_ += length;
+  has_resent_ = false;
   for (auto& [name, peer] : peers_) {
     peer.states.erase(peer.states.begin(), peer.states.begin() + length);
     if (peer.next < first_sequence_) peer.returns = 0;
@@ -207,6 +213,15 @@ void AckServer::on_ack(const std::string& identity, const AckMessage& ack) {
     sender.states[static_cast<std::size_t>(sequence - first_sequence_)] = State::acknowledged;
 }
 
+/// An item that is still on its way is not sent again. Repeats win a delivery no time, since they would go on for ever
+/// to a subscriber that reads them and never acknowledges.
+void AckServer::watch_upload() {
+  if (!upload_.is_look_due() || !upload_.look(listener_.send_queue())) return;
+  const auto now = SteadyClock::now();
+  for (auto& [name, peer] : peers_) peer.moved_at = now;
+  if (!has_resent_) news_.uploaded_at = now;
+}
+
 void AckServer::send_open(Peer& peer) {
   if (!is_there(peer)) return;
   const auto now = SteadyClock::now();
@@ -218,6 +233,7 @@ void AckServer::send_open(Peer& peer) {
     if (!item || state == State::acknowledged) continue;
     if (state == State::unsent || again) {
       if (!send_item(peer, *item)) return;
+      has_resent_ = has_resent_ || state == State::sent;
       state = State::sent;
       if (!owes) peer.moved_at = now;
     }

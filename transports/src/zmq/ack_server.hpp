@@ -33,6 +33,7 @@ struct AckNews {
   /// Says who is away, or is empty if all who must acknowledge are there. It is read together with `is_stuck`, since a
   /// subscriber that connects a moment later must not be blamed for items that it never had.
   std::string away{};
+  std::chrono::steady_clock::time_point uploaded_at{};  ///< When items were last seen to move over a slow link.
 };
 
 /// Its methods are for one thread at a time, but for wake(); all else happens in a thread of its own.
@@ -81,6 +82,7 @@ class AckServer {
   void on_ack(const std::string& identity, const AckMessage& ack);
   void refuse(const std::string& identity, const char* counted, std::string_view message);
   void answer(const std::string& identity, std::string_view kind, const std::string& text);
+  void watch_upload();
   void send_open(Peer& peer);
   [[nodiscard]] bool send_item(Peer& peer, const AckItem& item);
   void note_deliveries();
@@ -111,6 +113,8 @@ class AckServer {
   std::int64_t first_sequence_{1};
   SteadyClock::time_point busy_since_{};
   AckNews news_;
+  detail::SilenceTimer upload_;
+  bool has_resent_{false};  ///< since the first open item became the first
   bool woken_{false};
   std::atomic<bool> stop_{false};
   std::thread thread_;

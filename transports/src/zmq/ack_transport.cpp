@@ -54,7 +54,8 @@ class ZmqAckTransport final : public ITransport, private ISender {
     for (const std::int64_t sequence : news.delivered)
       window.end(*sent_.extract(sequence).mapped().delivery, Outcome::delivered());
     if (sent_.empty()) return;
-    const Sent& first = sent_.begin()->second;
+    Sent& first = sent_.begin()->second;
+    first.deadline = std::max(first.deadline, news.uploaded_at + first.delivery->budget);
     if (is_delivery_interrupted())
       give_up(window, news.away, "the relay stopped");
     else if (news.is_stuck || Clock::now() >= first.deadline)

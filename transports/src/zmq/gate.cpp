@@ -298,6 +298,13 @@ void Gate::update_epoll_events(int descriptor, void* tag, std::uint32_t& epoll_e
     epoll_events = events;
 }
 
+detail::SendQueue Gate::send_queue() {
+  const std::lock_guard lock(mutex_);
+  detail::SendQueue queue;
+  for (const auto& [name, link] : links_) queue.add(link->peer_end.connection.get());
+  return queue;
+}
+
 void Gate::mark_link_closed(ProxiedLink& link) {
   if (!std::exchange(link.is_closed, true)) closed_links_.push_back(&link);
 }

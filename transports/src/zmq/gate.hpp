@@ -20,6 +20,7 @@
 #include <thread>
 #include <vector>
 
+#include "waybill/detail/silence_timer.hpp"
 #include "zmq/frame_size_parser.hpp"
 #include "zmq/stream_socket.hpp"
 #include "zmq/zmq_api.hpp"
@@ -58,6 +59,8 @@ class Gate {
   [[nodiscard]] bool receive(zmq::socket_t& socket, Frames& frames);
   /// Wait for this beside the socket. It is readable while the gate is shut, and then receive() must be called.
   [[nodiscard]] zmq::pollitem_t item() const { return socket_thread_wakeup_.item(); }
+  /// Returns the sum over the connections to the peers.
+  [[nodiscard]] detail::SendQueue send_queue();
 
  private:
   using SteadyClock = std::chrono::steady_clock;

@@ -57,6 +57,7 @@ class Listener {
   /// Adds what its thread must wait for beside the socket, and then answer with connections() and receive().
   void add_items(std::vector<zmq::pollitem_t>& items);
   [[nodiscard]] ConnectionWatch& connections() { return *connections_; }
+  [[nodiscard]] detail::SendQueue send_queue() { return gate_ != nullptr ? gate_->send_queue() : detail::SendQueue{}; }
   /// With the port it got.
   [[nodiscard]] const std::string& endpoint() const { return endpoint_; }
 

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "waybill/detail/silence_timer.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
 #include "waybill/time.hpp"
@@ -75,7 +76,8 @@ class IProducer {
  public:
   virtual ~IProducer() = default;
   /// Begins to send, without waiting for the broker. Exactly one receipt with this tag follows. Until then the caller
-  /// keeps the message alive at the same address, so it need not be copied. Blocks for Settings::timeout at most.
+  /// keeps the message alive at the same address, so it need not be copied. Blocks only while bytes leave, and
+  /// for Settings::timeout beyond that.
   virtual void send(std::size_t tag, const Message& message) = 0;
   /// Sends what is buffered, waits up to `wait` for a receipt and appends all that have come. It may return early with
   /// none. If it throws, the caller still uses the receipts that it has appended.
@@ -89,6 +91,8 @@ class IProducer {
   /// During a hold the connection stays, nothing more is sent, and what is in flight is not sent again. So a hold must
   /// end by itself if the broker dies.
   [[nodiscard]] virtual Hold hold() const { return Hold::none; }
+  /// Returns the sum over its sockets. While the broker takes the bytes that wait there, no receipt is overdue.
+  [[nodiscard]] virtual detail::SendQueue send_queue() const { return {}; }
   /// Returns one line that the next producer finds in Settings::checkpoint. See Broker::producer_has_checkpoint.
   [[nodiscard]] virtual std::string checkpoint() const { return {}; }
 };
