@@ -44,6 +44,7 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/transports/redis_replication_test.cpp": "transports/src/redis/replication.hpp",
                    "tests/transports/zmq_messages_test.cpp": "transports/src/zmq/",
                    "tests/transports/zmq_sockets_test.cpp": "transports/src/zmq/",
+                   "tests/transports/broker_answers_test.cpp": "transports/src/broker/client_support.hpp",
                    "tests/sources/log_positions_test.cpp": "transports/src/source/log_positions.hpp",
                    "tests/sources/log_test.cpp": "transports/src/source/buffered_events.hpp",
                    "tests/sources/reader_lease_test.cpp": "transports/src/source/reader_lease.hpp",

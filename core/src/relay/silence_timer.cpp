@@ -28,12 +28,18 @@ Duration since_last_progress() {
 namespace detail {
 
 SendQueue& SendQueue::add(int socket) noexcept {
-  // The kernel's tcp_info up to tcpi_bytes_acked, which glibc's lacks. Kernels before 4.1 leave it at 0.
-  std::array<std::uint64_t, 16> info{};
+  // The kernel's tcp_info, which is longer than glibc's. Older kernels leave these fields at 0.
+  struct {
+    std::array<char, 120> before;
+    std::uint64_t bytes_acked;  // since Linux 4.1
+    std::array<char, 64> between;
+    std::uint32_t delivered;  // since Linux 4.18
+  } info{};
   socklen_t size = sizeof info;
   int unacknowledged = 0;
-  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, info.data(), &size) == 0) ::ioctl(socket, SIOCOUTQ, &unacknowledged);
-  taken += info.back();
+  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0) ::ioctl(socket, SIOCOUTQ, &unacknowledged);
+  // After a lost packet, the bytes stand still for seconds. The count of packets includes those that arrive behind it.
+  taken += info.bytes_acked + info.delivered;
   waiting += static_cast<std::uint64_t>(unacknowledged);
   return *this;
 }

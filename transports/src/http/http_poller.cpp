@@ -13,6 +13,15 @@
 #include <system_error>
 
 namespace waybill::transports {
+namespace {
+
+HttpPoller::Listener& listener_of(CURL* request) {
+  char* listener = nullptr;
+  curl_easy_getinfo(request, CURLINFO_PRIVATE, &listener);
+  return *reinterpret_cast<HttpPoller::Listener*>(listener);
+}
+
+}  // namespace
 
 HttpPoller::Pool::Pool(HttpPoller& poller, std::size_t most_connections) : poller_(poller), handle_(curl_multi_init()) {
   if (handle_ == nullptr) throw TransportError("libcurl gives no handle");
@@ -92,17 +101,18 @@ void HttpPoller::Pool::remove(CURL* request) noexcept {
 }
 
 void HttpPoller::Pool::end(CURL* request, CURLcode code) {
-  char* listener = nullptr;
-  curl_easy_getinfo(request, CURLINFO_PRIVATE, &listener);
   remove(request);
-  reinterpret_cast<Listener*>(listener)->on_end(code);
+  listener_of(request).on_end(code);
 }
 
 Duration HttpPoller::Pool::end_overdue_requests() {
   const Duration now = steady_time();
   if (now < next_check_at_) return next_check_at_ - now;
+  // A handshake may wait behind the others' bytes too, but wins no time by its own.
+  constexpr detail::SendQueue kConnecting{.taken = 0, .waiting = 1};
   for (const auto& [request, one] : running_)
-    if (now >= one.timer->next_look_at() && one.timer->look(detail::SendQueue{}.add(one.socket)))
+    if (now >= one.timer->next_look_at() &&
+        one.timer->look(listener_of(request).is_connected() ? detail::SendQueue{}.add(one.socket) : kConnecting))
       for (const auto& other : running_) other.second.timer->wait_behind(*one.timer);
   std::vector<CURL*> overdue;
   Duration next = Duration::max();

@@ -25,6 +25,8 @@ class HttpPoller final : public IPoller {
    public:
     /// Is called within poll(), when the request has ended and has left its pool.
     virtual void on_end(CURLcode code) = 0;
+    /// Returns whether all handshakes are done.
+    [[nodiscard]] virtual bool is_connected() const = 0;
 
    protected:
     ~Listener() = default;

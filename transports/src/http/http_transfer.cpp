@@ -99,6 +99,7 @@ void Transfer::prepare(HttpPoller::Pool& pool, std::size_t tag, Request request,
 }
 
 bool Transfer::prepare_again(CURLcode code) {
+  if (code == CURLE_OPERATION_TIMEDOUT) return !is_connected_ && timer_.extension() > Duration{0} && has_time_left();
   if (fresh_ || (code != CURLE_SEND_ERROR && code != CURLE_RECV_ERROR && code != CURLE_GOT_NOTHING)) return false;
   long connects = 0;
   curl_easy_getinfo(easy_, CURLINFO_NUM_CONNECTS, &connects);

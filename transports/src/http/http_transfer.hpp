@@ -31,6 +31,7 @@ class Transfer final : public HttpPoller::Listener {
   [[nodiscard]] CURL* easy() const noexcept { return easy_; }
   [[nodiscard]] detail::SilenceTimer& timer() noexcept { return timer_; }
   void on_end(CURLcode code) override { on_end_(*this, code); }
+  [[nodiscard]] bool is_connected() const override { return is_connected_; }
 
   /// Makes it trust the system's file of authorities alone, until a certificate needs their directory too.
   ///
@@ -45,6 +46,7 @@ class Transfer final : public HttpPoller::Listener {
 
   /// True when the request met only kept connections that the receiver had closed: it is then ready to go once more, on
   /// a new one. libcurl repeats such a request itself, but only five times, which 7.88 counts over a handle's life.
+  /// Also true when it could not connect in time while another request's upload had the link.
   [[nodiscard]] bool prepare_again(CURLcode code);
 
   [[nodiscard]] Ended ended(CURLcode code);

@@ -96,6 +96,7 @@ void KafkaClient::track_sockets(rd_kafka_conf_t* conf) const {
     auto& self = *static_cast<KafkaClient*>(opaque);
     const std::lock_guard lock(self.sockets_mutex_);
     std::erase(self.sockets_, socket);
+    if (detail::SendQueue{}.add(socket).waiting > 1) self.has_cut_off_upload_ = true;  // A SYN or FIN counts as 1.
     return ::close(socket);
   });
 }
@@ -103,6 +104,7 @@ void KafkaClient::track_sockets(rd_kafka_conf_t* conf) const {
 detail::SendQueue KafkaClient::send_queue_of_tracked_sockets() const {
   const std::lock_guard lock(sockets_mutex_);
   detail::SendQueue queue;
+  if (has_cut_off_upload_) return queue;
   for (const int socket : sockets_) queue.add(socket);
   return queue;
 }

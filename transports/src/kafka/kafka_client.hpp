@@ -64,8 +64,10 @@ class KafkaClient {
 
   bool is_login_or_tls_refused_{false};  ///< The login or the TLS handshake was refused.
   std::optional<BearerToken> prefetched_token_;
-  mutable std::mutex sockets_mutex_;  ///< The library's threads change `sockets_`.
+  mutable std::mutex sockets_mutex_;  ///< The library's threads change the two below.
   std::vector<int> sockets_;
+  /// The library has closed a socket in the middle of an upload. It may repeat that for ever, which is no progress.
+  bool has_cut_off_upload_{false};
 };
 
 /// These return the library settings that the producer and the consumer need.

@@ -318,6 +318,7 @@ KafkaProperties kafka_producer_properties(const Settings& settings) {
           {"enable.gapless.guarantee", pipeline ? "true" : ""},
           {"message.timeout.ms", pipeline ? "0" : ""},  // the guarantee does not cover a record that times out
           {"acks", "all"},
+          {"socket.timeout.ms", "300000"},    // its largest value, since it also cuts off an upload that makes progress
           {"linger.ms", "100"},               // makes batches large, and adds no wait, since collect() flushes
           {"partitioner", "murmur2_random"},  // as Java's client
           {"compression.type", settings.options.text("compression")},
