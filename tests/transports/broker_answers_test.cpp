@@ -301,14 +301,14 @@ TEST_CASE_METHOD(AnsweringBroker, "a message that runs out of time on a slow lin
 
 TEST_CASE_METHOD(AnsweringBroker, "a broker's timeout counts from when it has last taken bytes") {
   open("orders?timeout=4s");
-  send_queue = [end = steady_time() + 100s] {
+  send_queue = [end = steady_time() + 30s] {
     return detail::SendQueue{.taken = static_cast<std::uint64_t>(std::min(steady_time(), end).count()), .waiting = 1};
   };
   add("large", "PAID", 20s);
   add("behind", "PAID", 20s);
   const auto took = time_of([&] { CHECK(outcome_of("large").kind == Outcome::Kind::unavailable); });
-  CHECK(took >= 104s);
-  CHECK(took < 106s);
+  CHECK(took >= 34s);
+  CHECK(took < 36s);
   CHECK(sent == Numbers{"large", "behind"});
 }
 
@@ -336,7 +336,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a hang-up is in doubt only for the message th
   open("{event_type}");
   fatal = "bad";
   on_send = [this](const std::string& number) { answer(number); };
-  for (const int sends : {3, 4}) {  // Its retry goes alone from the start, and only once.
+  for (const int sends : {4, 5}) {  // Its retry goes alone from the start, and only once.
     for (const char* number : {"before", "bad", "behind"}) add(number);
     const Outcome outcome = outcome_of("bad");
     CHECK(outcome.kind == Outcome::Kind::unavailable);

@@ -174,9 +174,9 @@ TEST_CASE("a delivery that makes progress keeps its lease, and hangs only from a
   relay.on("PAID", [&](const Event&) {
     ++calls;
     detail::SilenceTimer timer(seconds{10});
-    for (std::uint64_t second = 0; second < 200; ++second) {
+    for (std::uint64_t second = 0; second < 105; ++second) {
       std::this_thread::sleep_for(seconds{1});
-      timer.look({.taken = std::min<std::uint64_t>(second, 120), .waiting = 1});
+      timer.look({.taken = std::min<std::uint64_t>(second, 50), .waiting = 1});
     }
   });
   const std::jthread delivering = relay.start();
@@ -184,9 +184,9 @@ TEST_CASE("a delivery that makes progress keeps its lease, and hangs only from a
     std::this_thread::sleep_for(wait);
     return judge_health(*store.connect(), {}).summary();
   };
-  CHECK_THAT(summary_after(seconds{140}), !Catch::Contains("has not returned"));
-  CHECK_THAT(summary_after(seconds{50}), Catch::Contains("has not returned"));
-  CHECK(summary_after(seconds{20}).empty());
+  CHECK_THAT(summary_after(seconds{70}), !Catch::Contains("has not returned"));
+  CHECK_THAT(summary_after(seconds{30}), Catch::Contains("has not returned"));
+  CHECK(summary_after(seconds{15}).empty());
   CHECK(calls == 1);
 }
 

@@ -58,7 +58,7 @@ TEST_CASE("an event that is still on its way to a subscriber is neither sent aga
     const auto transport = make_zmq_ack_transport(options);
     const SlowLink link(static_cast<std::uint16_t>(std::stoi(said.substr(said.rfind(':') + 1))),
                         SlowLink::Slow::download);
-    const Member member("zmq+ack+tcp://" + link.host(), "a");
+    const Member member("zmq+ack://" + link.host(), "a");
     return transport->deliver(sample_events(1, payload_that_takes(1s)), 600ms).front().kind == kDelivered &&
            transport->deliver(sample_events(1), kBudget).front().kind == kDelivered &&
            link.carried < 2 * SlowLink::kPace;

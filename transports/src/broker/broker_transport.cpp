@@ -399,8 +399,8 @@ class BrokerTransport final : public ITransport, private ISender {
     if (in_flight_.empty() || now < idle_close_excused_until_) return put_back(drop_connection());
     // The oldest message stands for all. A failure to connect is an outage at once.
     const InFlightMessage& oldest = in_flight_.begin()->second;
-    if (connector_.client() != nullptr && !suspects_.has_failed_alone(oldest.delivery->event->event_no) &&
-        should_resend(oldest, now))
+    const bool was_on_trial = may_be_due_to_message && send_mode_ == SendMode::isolated;
+    if (connector_.client() != nullptr && !was_on_trial && should_resend(oldest, now))
       return put_back(drop_connection());
     if (!may_be_due_to_message || !oldest.is_sent)
       return disconnect_and_end_all(Outcome::unavailable(connector_.with_broker_address(reason)));
