@@ -30,9 +30,12 @@ namespace detail {
 SendQueue& SendQueue::add(int socket) noexcept {
   // The kernel's tcp_info, which is longer than glibc's. Older kernels leave these fields at 0.
   struct {
-    std::array<char, 120> before;
+    std::array<char, 68> before;
+    std::uint32_t rtt;  // in microseconds
+    std::uint32_t rttvar;
+    std::array<char, 44> after_rtt;
     std::uint64_t bytes_acked;  // since Linux 4.1
-    std::array<char, 64> between;
+    std::array<char, 64> after_bytes;
     std::uint32_t delivered;  // since Linux 4.18
   } info{};
   socklen_t size = sizeof info;
@@ -41,6 +44,9 @@ SendQueue& SendQueue::add(int socket) noexcept {
   // After a lost packet, the bytes stand still for seconds. The count of packets includes those that arrive behind it.
   taken += info.bytes_acked + info.delivered;
   waiting += static_cast<std::uint64_t>(unacknowledged);
+  // TCP repeats a packet after this time, and once more after twice as long.
+  const Duration first_repeat = std::chrono::microseconds{info.rtt + 4 * std::int64_t{info.rttvar}};
+  if (unacknowledged > 0) recovery_time = std::max(recovery_time, 3 * first_repeat);
   return *this;
 }
 

@@ -42,7 +42,7 @@ class ReceiptTimer {
     const detail::SendQueue queue = client.send_queue();
     // During a hold, what a client sends are its own questions, which may go on for ever.
     const bool goes_on = upload_.look(queue) && queue.waiting > 0 && client.hold() == Hold::none;
-    if (goes_on) upload_deadline_ = now + timeout_;
+    if (goes_on) upload_deadline_ = now + timeout_ + queue.recovery_time;
     // All has been sent, and the broker has answered since. So a receipt that is still missing is not due to the link.
     if (queue.waiting == 0 && last_receipt_at_ + timeout_ > upload_deadline_) upload_deadline_ = {};
     return goes_on;

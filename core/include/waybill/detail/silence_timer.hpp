@@ -15,6 +15,8 @@ namespace waybill::detail {
 struct SendQueue {
   std::uint64_t taken{0};    ///< by the other side, since it was opened
   std::uint64_t waiting{0};  ///< written, and not yet taken
+  /// For so long TCP may need to get a lost packet across. Where a round trip takes seconds, that exceeds a timeout.
+  Duration recovery_time{0};
 
   /// Counts a TCP socket in. One that the kernel says nothing about never shows progress.
   SendQueue& add(int socket) noexcept;
@@ -39,7 +41,7 @@ class SilenceTimer {
   void wait_behind(const SilenceTimer& other) noexcept;
 
   [[nodiscard]] Duration limit() const noexcept { return limit_; }
-  [[nodiscard]] Duration deadline() const noexcept { return restarted_at_ + limit_; }
+  [[nodiscard]] Duration deadline() const noexcept { return restarted_at_ + limit_ + last_queue_.recovery_time; }
   /// Returns by how much progress has put the deadline off.
   [[nodiscard]] Duration extension() const noexcept { return restarted_at_ - begun_at_; }
 
