@@ -26,8 +26,8 @@ struct Damage {
 /// Damage that shows itself as soon as the file is opened.
 const std::vector<Damage>& damages() {
   static const std::vector<Damage> all{
-      {"some other file", [](const fs::path& path) { write_file(path, std::string(50'000, 'x')); }},
-      {"a short text", [](const fs::path& path) { write_file(path, "not a database\n"); }},
+      {"a foreign first page", [](const fs::path& path) { overwrite(path, 0, std::string(4096, 'x')); }},
+      {"erased flash", [](const fs::path& path) { write_file(path, std::string(100'000, '\xff')); }},
       {"zeroed header", [](const fs::path& path) { overwrite(path, 0, std::string(100, '\0')); }},
       {"all zeros", [](const fs::path& path) { write_file(path, std::string(fs::file_size(path), '\0')); }},
       {"cut to half", [](const fs::path& path) { fs::resize_file(path, fs::file_size(path) / 2); }},
@@ -239,7 +239,7 @@ TEST_CASE("a file of no bytes is a database without tables, with quarantine it g
 
 TEST_CASE_METHOD(DamagedStore,
                  "quarantine: the ids of a lost file are kept for doctor, and the new one is as of init") {
-  write_file(file.path(), GENERATE("", "not a database"));
+  write_file(file.path(), GENERATE("", "SQLite form"));
   CHECK_THROWS_AS(file.open(), StorageError);
   file.options.profile = SqliteProfile::device;
   (void)recover();

@@ -2,6 +2,7 @@
 
 #include <sqlite3.h>
 
+#include <random>
 #include <thread>
 
 #include "backends/application_file.hpp"
@@ -344,17 +345,33 @@ TEST_CASE("salvage: on a full disk the file stays unchanged, and the error names
   CHECK(file.claim_all().size() > 7000);
 }
 
-TEST_CASE("salvage: a wholly unreadable file is replaced only if it is known to have been a store") {
+TEST_CASE("salvage: a file in which no page is recognised is never replaced, even where a store was") {
   StoreFile file;
-  const bool was_store = GENERATE(false, true);
-  if (was_store) (void)file.create();
+  append_many(*file.create(), "E", 50);
   file.options.salvage = GENERATE(false, true);
   file.options.quarantine = true;
-  const std::string text = GENERATE(std::string("not a database\n"), std::string(50'000, 'x'));
-  write_file(file.path(), text);
-  if (was_store) require_works(*file.open(), "E1");
-  if (!was_store) CHECK_THAT(storage_error_of([&] { (void)file.create(); }).what(), Contains("encrypted"));
-  CHECK((read_file(file.options.path + (was_store ? ".corrupt-1" : "")) == text));
+  const std::string plain = read_file(file.path());
+  std::mt19937 key;
+  std::string encrypted = plain;
+  for (char& byte : encrypted) byte = static_cast<char>(key());
+  for (const std::string& bytes : {std::string("not a database\n"), encrypted, std::string(70'000, '\0') + encrypted,
+                                   plain.substr(0, 32) + encrypted.substr(32)}) {
+    write_file(file.path(), bytes);
+    for (const OpenMode mode : {OpenMode::create, OpenMode::read_write})
+      CHECK_THAT(storage_error_of([&] { (void)file.open(mode); }).what(), Contains("encrypted"));
+    CHECK((read_file(file.path()) == bytes));
+    CHECK_FALSE(fs::exists(file.options.path + ".corrupt-1"));
+  }
+  fs::remove(file.path());
+  require_works(*file.create(), "E1");
+}
+
+TEST_CASE("salvage: a file that is erased throughout has nothing to lose, and is replaced") {
+  StoreFile file;
+  append_many(*file.create(), "E", 50);
+  file.options.salvage = true;
+  write_file(file.path(), std::string(fs::file_size(file.path()), GENERATE('\0', '\xff')));
+  require_works(*file.open(), "E1");
 }
 
 TEST_CASE("salvage: a job queue keeps working, and its lost rows are counted as lost events") {

@@ -62,11 +62,11 @@ DamageCheckResult check_for_damage(const SqliteOptions& options, DamageSuspicion
     const auto is_empty = [&] { return Statements(driver_of(db)).integer("SELECT count(*) FROM sqlite_schema") == 0; };
     return {std::nullopt, backends::tolerating({ErrorCode::corrupt, ErrorCode::schema}, is_empty)};
   }
-  // The mark proves that this was a store once.
-  if (!is_on_disk(path + "-mark") && !salvage::resembles_a_database(open_file_of(db, SQLITE_FCNTL_FILE_POINTER)))
+  if (!salvage::resembles_a_database(open_file_of(db, SQLITE_FCNTL_FILE_POINTER)))
     throw StorageError(ErrorCode::corrupt, "'" + options.path +
-                                               "' stays as it is: it is encrypted or no SQLite database, and no store "
-                                               "has been there. Name another file, or move this one away");
+                                               "' stays as it is: no page of it is recognised, so it may be encrypted "
+                                               "or another program's. Name another file, or move this one away and "
+                                               "run `waybill init`");
   return {std::move(damage), false, own_or_standard_tables(db)};
 }
 

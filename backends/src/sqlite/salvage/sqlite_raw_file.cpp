@@ -40,15 +40,28 @@ std::uint32_t page_size_in(std::string_view page) {
   return size == 1 ? kMaxPageBytes : is_page_size(size) ? size : 0;
 }
 
+/// Returns where the first byte lies that erased flash does not have, rounded down to the largest page. Returns the
+/// file's size if there is none.
+std::int64_t start_of_data(sqlite3_file* file) {
+  const std::int64_t end = size_of(file);
+  for (std::int64_t at = 0; at < end; at += kMaxPageBytes) {
+    const std::string bytes =
+        bytes_at(file, at, static_cast<std::size_t>(std::min<std::int64_t>(end - at, kMaxPageBytes)));
+    if (bytes.empty() || bytes.find_first_not_of(std::string_view{"\0\xff", 2}) != std::string::npos) return at;
+  }
+  return end;
+}
+
 // Guesses the page size of a file without a header: it is the one with which most pages parse as b-tree pages, or 0 if
 // none does. With too small a size no page has room for its cells, and with too large a size most pages are skipped.
 std::uint32_t likeliest_page_size(sqlite3_file* file) {
-  const std::int64_t end = std::min(size_of(file), kPageSizeProbeBytes);
+  const std::int64_t start = start_of_data(file);
+  const std::int64_t end = std::min(size_of(file), start + kPageSizeProbeBytes);
   std::uint32_t best = 0;
   int most = 0;
   for (std::uint32_t size = kMinPageBytes; size <= kMaxPageBytes; size *= 2) {
     int found = 0;
-    for (std::int64_t at = 0; at < end; at += size) {
+    for (std::int64_t at = start; at < end; at += size) {
       const std::string bytes = bytes_at(file, at, size);
       const std::optional<BtreePage> page = parse_tree_page(bytes, at == 0);
       if (page && std::all_of(page->cells.begin(), page->cells.end(), std::mem_fn(&BtreeCell::is_intact))) ++found;
@@ -101,8 +114,13 @@ bool has_later_format(sqlite3_file* file) {
 }
 
 bool resembles_a_database(sqlite3_file* file) {
-  const std::string first = bytes_at(file, 0, static_cast<std::size_t>(std::min<std::int64_t>(size_of(file), 512)));
-  return first.find_first_not_of('\0') == std::string::npos || likeliest_page_size(file) != 0;
+  const std::int64_t size = size_of(file);
+  const std::string head = bytes_at(file, 0, static_cast<std::size_t>(std::min<std::int64_t>(size, kFileHeaderSize)));
+  // A header alone proves nothing for a longer file, since SQLCipher can leave it unencrypted.
+  const bool ends_in_first_page = size < std::int64_t{kFileHeaderSize}
+                                      ? kMagic.starts_with(head.substr(0, kMagic.size()))
+                                      : size < page_size_in(head);
+  return ends_in_first_page || start_of_data(file) == size || likeliest_page_size(file) != 0;
 }
 
 // Lists the WAL's committed frames by their pages. The page numbers come from the WAL's index in shared memory, because

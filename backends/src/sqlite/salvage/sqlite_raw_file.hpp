@@ -44,8 +44,8 @@ inline constexpr std::uint32_t kPointerMapEntryBytes = 5;
 
 /// Returns whether the header is intact, but asks for a later version of the file format.
 [[nodiscard]] bool has_later_format(sqlite3_file* file);
-/// Returns whether the file begins with zeros, or any of its first pages is a page of a tree. An encrypted file, and
-/// one of another kind, have neither.
+/// Returns whether a page of a tree is recognised in the file, or the file has nothing to lose: it is erased flash
+/// throughout, or ends within a database's first page. An encrypted file, and one of another kind, are none of these.
 [[nodiscard]] bool resembles_a_database(sqlite3_file* file);
 
 /// Reads the committed pages of a database from its file and its WAL.
