@@ -189,11 +189,23 @@ TEST_CASE("a full buffer stops put with what was written and the line to go on f
   const ProcessResult result =
       cli.run({"put", "--store", "sqlite:a.db?max_events=5", "--batch", "2", "--json"}, "\n" + ndjson(events));
   CHECK(result.exit_code == 1);
-  CHECK_THAT(result.err, Contains("waybill put: ") && Contains("4 inserted") && Contains("go on from line 6"));
+  CHECK_THAT(result.err, Contains("waybill put: ") && Contains("5 inserted") && Contains("go on from line 7"));
   const Json summary = Json::parse(result.out);
   CHECK(summary.at("complete") == false);
-  CHECK(summary.at("resume_line") == 6);
-  CHECK(cli.stats().at("backlog") == 4);
+  CHECK(summary.at("resume_line") == 7);
+  CHECK(cli.stats().at("backlog") == 5);
+}
+
+TEST_CASE("put makes its batch fit a store that is too small for it") {
+  const Cli cli;
+  cli.init();
+  std::vector<Json> events;
+  for (int number = 1; number <= 40; ++number) {
+    events.push_back(event_json("E" + std::to_string(number)));
+    events.back()["event_payload"] = {{"text", std::string(4000, 'x')}};
+  }
+  CHECK(cli.run({"put", "--store", "sqlite:a.db?max_bytes=1MiB"}, ndjson(events)).exit_code == 0);
+  CHECK(cli.stats().at("backlog") == 40);
 }
 
 TEST_CASE("a file that can't be read is a failure that names it") {

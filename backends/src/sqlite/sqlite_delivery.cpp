@@ -56,10 +56,12 @@ std::vector<AppendResult> append_within_max_bytes(Store& store, backends::Batch&
   constexpr Duration kLongest = std::chrono::seconds{1};
   const std::uint64_t wal_need = wal_bytes_needed(batch.events);
   if (wal_need > wal_share(store.options().max_bytes))
-    throw StorageError(ErrorCode::full,
-                       "append on '" + store.options().path + "': " + std::to_string(batch.events.size()) +
-                           " events at once are too many for max_bytes=" + std::to_string(store.options().max_bytes) +
-                           "; append fewer, or raise it; nothing was written");
+    throw StorageError(ErrorCode::full, "append on '" + store.options().path + "': " +
+                                            (batch.events.size() == 1 ? "the event is too large"
+                                                                      : std::to_string(batch.events.size()) +
+                                                                            " events at once are too many") +
+                                            " for max_bytes=" + std::to_string(store.options().max_bytes) +
+                                            "; append less, or raise it; nothing was written");
   const auto deadline = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
   int restarts_left = 6;
   Duration pause = std::chrono::milliseconds{1};

@@ -14,7 +14,7 @@
 namespace waybill {
 
 struct AppenderOptions {
-  std::size_t max_batch{500};    ///< events in one transaction
+  std::size_t max_batch{500};    ///< events in one transaction; fewer if the store has no room for so many
   std::size_t max_queue{10000};  ///< events waiting; submit() blocks above it
   Duration linger{0};  ///< how long a transaction waits for company; 0: whatever came while the last one committed
   Limits limits{};

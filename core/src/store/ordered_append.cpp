@@ -78,14 +78,15 @@ class OrderedAppend {
     batch_.answer(at, std::move(answer));
   }
 
-  /// What only the store can find wrong with an event must not fail its neighbours, so the range is halved until that
-  /// event stands alone.
+  /// What only the store can find wrong with an event must not fail its neighbours, and a small store may have room for
+  /// each event but not for all at once. So the range is halved until it is taken, or one event stands alone.
   void append_together(std::size_t first, std::size_t end) {
     std::vector<AppendResult> results;
     try {
       results = store_.append(batch_.events.subspan(first, end - first));
     } catch (const StorageError& error) {
-      if (error.code() != ErrorCode::invalid) throw;
+      const bool may_fit_in_parts = error.code() == ErrorCode::full && end - first > 1;
+      if (error.code() != ErrorCode::invalid && !may_fit_in_parts) throw;
       if (end - first == 1) return refuse(first, std::current_exception());
       const std::size_t middle = first + (end - first) / 2;
       append(first, middle);

@@ -54,8 +54,8 @@ struct OrderedBatch {
   std::function<void(std::size_t, AppendAnswer)> answer;
 };
 
-/// Appends the events that are not blocked, in one transaction unless one of them is refused. Throws if the store
-/// fails, and then the events without an answer are not known to be stored.
+/// Appends the events that are not blocked, in one transaction unless one of them is refused or the store has no room
+/// for so many at once. Throws if the store fails, and then the events without an answer are not known to be stored.
 void append_in_order(IEventRepository& store, const OrderedBatch& batch);
 
 }  // namespace waybill::detail
