@@ -67,6 +67,7 @@ waybill_test(backends QUICK_UNLESS "[slow]" LIBS waybill::backends waybill::sql 
   mixed_delays_test.cpp
   room_test.cpp
   large_table_test.cpp
+  reserve_use_test.cpp
   ../support/process.cpp
   ../support/sql_texts.cpp
   ../support/store_tour.cpp)

@@ -16,7 +16,7 @@
 
 namespace waybill::sqlite {
 
-/// An open database file or WAL. The underlying VFS's own file object follows it in the same allocation.
+/// An open database, WAL or temporary file. The underlying VFS's own file object follows it in the same allocation.
 struct alignas(8) BatchedIo::File : sqlite3_file {
   /// For larger pages, copying them again costs about as much as the calls that it saves.
   static constexpr int kMaxPageBytesForReadAhead = 1024;
@@ -124,8 +124,7 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     const bool commits = self.is_wal && size == kWalFrameHeaderBytes &&
                          std::memcmp(static_cast<const char*>(bytes) + 4, "\0\0\0", 4) != 0;
     if (commits) io.current_work_ = Work::other;
-    if (!is_buffered || io.write_buffer_ == nullptr)
-      return self.underlying()->pMethods->xWrite(self.underlying(), bytes, size, offset);
+    if (!is_buffered || io.write_buffer_ == nullptr) return io.write_through(self.underlying(), bytes, size, offset);
     if (io.buffered_byte_count_ == 0) io.buffered_offset_ = offset;
     io.buffered_file_ = self.underlying();
     std::memcpy(io.write_buffer_.get() + io.buffered_byte_count_, bytes, static_cast<std::size_t>(size));
@@ -143,6 +142,14 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     return forward<&sqlite3_io_methods::xShmLock, int>(file, first, count, flags);
   }
 
+  // The WAL's index grows by this call, not by a write.
+  static int map(sqlite3_file* file, int block, int size, int may_extend, void volatile** mapped) {
+    for (const FreeRoom& free_room = of(file).io.free_room_;;) {
+      const int code = forward<&sqlite3_io_methods::xShmMap, int>(file, block, size, may_extend, mapped);
+      if (code != SQLITE_IOERR_SHMSIZE || !free_room || !free_room(size)) return code;
+    }
+  }
+
   static int close(sqlite3_file* file) {
     of(file).read_ahead_buffer.reset();
     return forward<&sqlite3_io_methods::xClose, int>(file);
@@ -151,8 +158,6 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
   static int open(sqlite3_vfs* vfs, const char* name, sqlite3_file* file, int flags, int* got) {
     using IoMethods = sqlite3_io_methods;
     BatchedIo& io = *static_cast<BatchedIo*>(vfs->pAppData);
-    if ((flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) == 0)
-      return io.underlying_vfs_->xOpen(io.underlying_vfs_, name, file, flags, got);
     File& self = *new (file) File{{nullptr}, io, (flags & SQLITE_OPEN_WAL) != 0};
     self.underlying()->pMethods = nullptr;
     const int code = io.underlying_vfs_->xOpen(io.underlying_vfs_, name, self.underlying(), flags, got);
@@ -169,17 +174,26 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
                               &IoMethods::xFileControl, &IoMethods::xSectorSize, &IoMethods::xDeviceCharacteristics>();
     if (methods.iVersion == 2)
       self.forward_file_methods<&IoMethods::xShmMap, &IoMethods::xShmBarrier, &IoMethods::xShmUnmap>();
-    if (methods.xShmMap != nullptr) methods.xShmLock = &lock;
+    if (methods.xShmMap != nullptr) {
+      methods.xShmMap = &map;
+      methods.xShmLock = &lock;
+    }
     self.pMethods = &methods;
     return code;
   }
 };
 
+int BatchedIo::write_through(sqlite3_file* file, const void* bytes, int size, sqlite3_int64 offset) noexcept {
+  for (;;) {
+    const int code = file->pMethods->xWrite(file, bytes, size, offset);
+    if (code != SQLITE_FULL || !free_room_ || !free_room_(size)) return code;
+  }
+}
+
 // After an error the bytes stay, so that the work can't succeed without them.
 int BatchedIo::flush() noexcept {
-  const int code = buffered_byte_count_ == 0 ? SQLITE_OK
-                                             : buffered_file_->pMethods->xWrite(buffered_file_, write_buffer_.get(),
-                                                                                buffered_byte_count_, buffered_offset_);
+  if (buffered_byte_count_ == 0) return SQLITE_OK;
+  const int code = write_through(buffered_file_, write_buffer_.get(), buffered_byte_count_, buffered_offset_);
   if (code == SQLITE_OK) buffered_byte_count_ = 0;
   return code;
 }

@@ -6,6 +6,7 @@
 #include <SQLiteCpp/Database.h>
 #include <sqlite3.h>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -23,6 +24,12 @@ class BatchedIo {
   /// since SQLite rolls a transaction back by itself when a statement or a commit finds the disk full. `action` runs
   /// inside SQLite, so it must neither throw nor use the connection, except for the methods of its open files.
   void before_write_unlock(std::function<void()> action) { before_write_unlock_ = std::move(action); }
+
+  /// Frees about so many bytes of the disk, or returns false if it has no more to give.
+  using FreeRoom = std::function<bool(std::int64_t bytes)>;
+  /// A write that finds the disk full is repeated for as long as `free_room` returns true. It runs inside SQLite, as
+  /// the action above does. nullptr ends that.
+  void on_disk_full(FreeRoom free_room) { free_room_ = std::move(free_room); }
 
   /// What the connection is doing. Writes are joined only during a commit or a checkpoint, because there a delayed
   /// error still fails the whole work before others can see it.
@@ -52,11 +59,13 @@ class BatchedIo {
   static constexpr int kMaxBufferedWriteBytes = 64 << 10;  ///< SQLite's largest page. A VFS need not take more at once.
 
   [[nodiscard]] int flush() noexcept;
+  [[nodiscard]] int write_through(sqlite3_file* file, const void* bytes, int size, sqlite3_int64 offset) noexcept;
 
   sqlite3_vfs vfs_{};
   sqlite3_vfs* underlying_vfs_{nullptr};
   Work current_work_{Work::other};
   std::function<void()> before_write_unlock_;
+  FreeRoom free_room_;
   /// Its first `buffered_byte_count_` bytes have yet to be written to `buffered_file_`, at `buffered_offset_`.
   std::unique_ptr<char[]> write_buffer_;
   int buffered_byte_count_{0};

@@ -271,6 +271,7 @@ WriteTransaction::WriteTransaction(Connection& connection) : connection_(connect
 WriteTransaction::~WriteTransaction() {
   if (open_) roll_back(connection_);
   connection_.io().before_write_unlock(nullptr);  // If the rollback has failed, the action must not run later.
+  connection_.io().on_disk_full(nullptr);
 }
 
 void WriteTransaction::commit() {
@@ -379,7 +380,7 @@ void Connection::set_pragmas() {
   sqlite3_wal_hook(handle(), &Connection::on_wal, this);
 }
 
-void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& give_room, const TakeRoom& take_room) {
+void Connection::empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& free_room, const TakeRoom& take_room) {
   if (!close_gate(wait_for_lock)) return;
   // The gate goes on reading until the lock is ours again: else another writer could start the WAL over, and fill it.
   sqlite3_stmt* reading = nullptr;
@@ -388,8 +389,12 @@ void Connection::empty_wal(Duration wait_for_lock, const std::function<void()>& 
   sqlite3_step(reading);
   const std::int64_t file_bytes =
       trim_wal(open_file(SQLITE_FCNTL_FILE_POINTER), open_file(SQLITE_FCNTL_JOURNAL_POINTER), page_size_);
-  give_room();
-  if (!move_wal([&] { take_room(file_bytes); })) return;
+  io_.on_disk_full(free_room);
+  const auto take_back = [&] {
+    io_.on_disk_full(nullptr);
+    take_room(file_bytes);
+  };
+  if (!move_wal(take_back)) return;
   const WriteTransaction never_committed(*this);
   pin.reset();
   before_write_unlock(take_room);
@@ -406,7 +411,10 @@ std::int64_t Connection::wal_end() const {
 void Connection::before_write_unlock(const TakeRoom& take_room) {
   sqlite3_file* database = open_file(SQLITE_FCNTL_FILE_POINTER);
   sqlite3_file* wal = open_file(SQLITE_FCNTL_JOURNAL_POINTER);
-  io_.before_write_unlock([=, this] { take_room(trim_wal(database, wal, page_size_)); });
+  io_.before_write_unlock([=, this] {
+    io_.on_disk_full(nullptr);
+    take_room(trim_wal(database, wal, page_size_));
+  });
 }
 
 void Connection::allow_zeroing(bool is_allowed) {

@@ -175,11 +175,11 @@ class Connection {
   /// Takes back disk space that was released for a write. `file_bytes` is the size that the file has once the WAL is
   /// moved into it. It may run inside SQLite, so it must neither throw nor use the connection.
   using TakeRoom = std::function<void(std::int64_t file_bytes)>;
-  /// A checkpoint that also gives the WAL's room back to the disk, unless somebody reads. `give_room` and `take_room`
+  /// A checkpoint that also gives the WAL's room back to the disk, unless somebody reads. `free_room` and `take_room`
   /// run under the write lock, so that no other writer gets at that room in between; they must not throw.
-  void empty_wal(Duration wait_for_lock, const std::function<void()>& give_room, const TakeRoom& take_room);
+  void empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& free_room, const TakeRoom& take_room);
   /// Call it in a write transaction. However that ends, what lies behind the WAL's last commit is cut off and
-  /// `take_room` is run, both still under the write lock.
+  /// `take_room` is run, both still under the write lock. That also ends BatchedIo::on_disk_full().
   void before_write_unlock(const TakeRoom& take_room);
   /// Some builds of SQLite, such as Debian's, write zeros over each page that is freed. A deletion then needs as much
   /// room in the WAL as it frees. With `false`, only the pages that are written anyway are cleared.

@@ -1,6 +1,9 @@
 // The two implementations of Table (common/table.hpp) in a SQLite file: Waybill's own outbox, and an existing (adopted)
 // table of the application's. It also has the SQL functions that their statements call.
 
+#include <unistd.h>
+
+#include <cerrno>
 #include <new>
 
 #include "common/adopted/adopted_store.hpp"
@@ -72,11 +75,20 @@ std::optional<Salvages> salvages_of(Statements& file) {
                   std::string(backends::split_time_and_text(note).second)};
 }
 
-std::vector<Finding> with_disk_finding(std::vector<Finding> findings, const Connection& connection) {
+/// Returns whether nobody can write to the file. The kernel tells that apart from this user's lack of permission.
+bool is_immutable_file(const std::string& path) { return ::access(path.c_str(), W_OK) != 0 && errno == EPERM; }
+
+std::vector<Finding> with_disk_finding(std::vector<Finding> findings, Connection& connection) {
   if (is_on_read_only_disk(connection.real_path()))
     findings.push_back({Finding::Level::error, "read-only",
                         "the file system is read-only, so no event can be written or delivered",
                         "look for errors of the disk in the kernel's log, check the file system, and mount it again"});
+  else if (is_immutable_file(connection.real_path()) || is_immutable_file(connection.wal_path()))
+    findings.push_back({Finding::Level::error, "read-only",
+                        "the store's files are immutable on their disk, so no event can be written or delivered",
+                        "run `chattr -i` on them"});
+  else if (std::optional<Finding> full = full_disk_finding(connection))
+    findings.push_back(*std::move(full));
   if (const std::string damage = known_damage(connection.real_path()); !damage.empty())
     findings.push_back({Finding::Level::error, "damage", damage,
                         "repair the table or make room, as that says, or restore a copy; then run `waybill init`"});

@@ -18,6 +18,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
+#include <random>
 #include <thread>
 #include <utility>
 
@@ -30,6 +33,7 @@ namespace {
 
 constexpr const char* kReserveSuffix = "-reserve";
 constexpr std::int64_t kKiB = 1024;
+constexpr std::int64_t kBlockBytes = 4 * kKiB;
 constexpr std::int64_t kWorkingSpaceBytes = 384 * kKiB;
 constexpr std::int64_t kMaxHeadroomBytes = 1024 * kKiB;
 constexpr std::int64_t kMinWalBytesToCheckpoint = 96 * kKiB;  // A smaller WAL is not worth a checkpoint.
@@ -42,6 +46,7 @@ struct DiskSpace {
   std::int64_t total_bytes{std::int64_t{1} << 60};
   std::int64_t free_bytes{total_bytes};
   std::int64_t root_only_free_bytes{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
+  bool is_out_of_inodes{false};
   [[nodiscard]] std::int64_t working_space_bytes() const noexcept {
     return std::min(kWorkingSpaceBytes, total_bytes / 5);
   }
@@ -53,16 +58,42 @@ DiskSpace disk_space_of(const std::string& path) {
   const auto bytes = [&](std::uint64_t blocks) {
     return static_cast<std::int64_t>(std::min<std::uint64_t>(blocks * info.f_frsize, DiskSpace{}.total_bytes));
   };
-  return {bytes(info.f_blocks), bytes(info.f_bavail), bytes(info.f_bfree) - bytes(info.f_bavail)};
+  return {bytes(info.f_blocks), bytes(info.f_bavail), bytes(info.f_bfree) - bytes(info.f_bavail),
+          info.f_files != 0 && info.f_favail == 0};
 }
 
-/// Returns false, and changes nothing, if the disk lacks the space. Where nothing can be reserved (no fallocate, no
-/// permission), it returns whether that much is free.
+/// Lengthens the file to `bytes` by writing. The bytes are random, because UBIFS and ZFS would compress others to
+/// nothing, and they are synced, because only then is it certain how much space they take. They are appended, so that
+/// no hole is left if another process shortens the file meanwhile.
+bool append_noise(int file, std::int64_t bytes) {
+  if (::fcntl(file, F_SETFL, O_APPEND) != 0) return false;
+  std::mt19937_64 noise(static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count()));
+  std::array<std::uint64_t, 2048> block{};
+  for (std::int64_t missing = 0; (missing = bytes - ::lseek(file, 0, SEEK_END)) > 0;) {
+    std::generate(block.begin(), block.end(), std::ref(noise));
+    const auto size = static_cast<std::size_t>(std::min<std::int64_t>(missing, sizeof block));
+    if (::write(file, block.data(), size) <= 0) return false;
+  }
+  return ::fdatasync(file) == 0;
+}
+
+/// Makes the open reserve of `store` occupy `bytes` instead of `held`. Without fallocate that takes writes, which are
+/// not begun if they can't succeed.
+bool occupy(int file, const std::string& store, std::int64_t held, std::int64_t bytes) {
+  if (::fallocate(file, 0, 0, bytes) == 0) return true;
+  if (errno != EOPNOTSUPP && errno != ENOSYS) return false;
+  const DiskSpace disk = disk_space_of(store);
+  return disk.free_bytes + (::geteuid() == 0 ? disk.root_only_free_bytes : 0) >= bytes - held &&
+         append_noise(file, bytes);
+}
+
+/// Returns false, and changes nothing, if the disk lacks the space. Without the permission to reserve any, it returns
+/// whether that much is free.
 bool resize_reserve(const std::string& store, std::int64_t bytes) {
   const std::int64_t held = length_of(store + kReserveSuffix);
   if (bytes == held) return true;
   const int file = open_sidecar_file(store, kReserveSuffix);
-  const bool done = file >= 0 && (bytes < held ? ::ftruncate(file, bytes) : ::fallocate(file, 0, 0, bytes)) == 0;
+  const bool done = file >= 0 && (bytes < held ? ::ftruncate(file, bytes) == 0 : occupy(file, store, held, bytes));
   if (file >= 0) {
     [[maybe_unused]] const int undone = done ? 0 : ::ftruncate(file, held);
     ::close(file);
@@ -106,6 +137,21 @@ void make_room_to_open(const std::string& store) {
   const std::string wal = store + "-wal";
   const std::int64_t frames = length_of(wal) / std::max<std::uint32_t>(wal_page_size(wal), 512);
   release_reserve(store, 32 * kKiB + 8 * frames - length_of(store + "-shm"));
+}
+
+std::optional<Finding> full_disk_finding(Connection& connection) {
+  const std::string path = connection.real_path();
+  const DiskSpace disk = disk_space_of(path);
+  const std::int64_t least = disk.working_space_bytes() / 4;
+  if (disk.free_bytes >= least && !disk.is_out_of_inodes) return std::nullopt;
+  const std::int64_t growth = std::max<std::int64_t>(0, file_bytes(connection.statements()).size - length_of(path));
+  const std::int64_t for_delivery = free_bytes_including_reserve(path) + length_of(path + "-wal") - growth;
+  const bool can_deliver = growth <= free_bytes_including_reserve(path) && for_delivery >= least;
+  return Finding{can_deliver ? Finding::Level::warning : Finding::Level::error, "disk-full",
+                 std::string("the store's disk is full") + (disk.is_out_of_inodes ? " (no inode is free)" : "") +
+                     (can_deliver ? ", so new events may be refused"
+                                  : " and the reserve is used up, so events may be neither written nor delivered"),
+                 "stop the program that fills the disk, and free some space or run `waybill purge`"};
 }
 
 DiskShare::DiskShare(std::string store)
@@ -172,15 +218,26 @@ DiskReserve::SpaceUsage DiskReserve::measure() {
   return sizes;
 }
 
-// With `draw`, the reserve is released for the transaction. It keeps only the file growth of the next checkpoint, and
-// not even that if the checkpoint no longer fits anyway.
+// The reserve gives up only what a write lacks, at the moment of that write. Whatever is free for longer may be taken
+// by another file, and where there is no fallocate, all that is given up has to be written again.
+BatchedIo::FreeRoom DiskReserve::draw_down_to(std::int64_t kept_bytes) const {
+  return [this, kept_bytes](std::int64_t bytes) {
+    const std::int64_t held = reserved_bytes();
+    if (held <= kept_bytes) return false;
+    resize_reserve(path_, std::max(kept_bytes, held - bytes - kBlockBytes));
+    return reserved_bytes() < held;
+  };
+}
+
+// With `draw`, the transaction may use the reserve. That keeps only the file growth of the next checkpoint, and not
+// even that if the checkpoint no longer fits anyway.
 void DiskReserve::begin(bool draw) {
   if (is_low()) sizes_at_begin_ = measure();
   const bool draws = draw && is_disk_low_;
   connection_.allow_zeroing(!draws);
   if (!draws) return;
   connection_.before_write_unlock(refill_under_lock(sizes_at_begin_));
-  resize_reserve(path_, sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0);
+  connection_.io().on_disk_full(draw_down_to(sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0));
 }
 
 // Whoever has released the reserve brings it back to its proper size before the write lock is free again. Otherwise
@@ -241,7 +298,8 @@ void DiskReserve::maintain() noexcept {
 
 // Brings the reserve to its proper size. On a disk with room, that grows with the file and the WAL. On a low disk it is
 // about half of the remaining room, plus the file growth. Apart from that growth, it is at least the delivery space and
-// at most `max_reserve_bytes_`.
+// at most `max_reserve_bytes_`. It shrinks only to that limit or for lack of free space: following a WAL that comes and
+// goes would wear out a disk on which the reserve has to be written.
 void DiskReserve::refill(SpaceUsage sizes) const {
   if (::geteuid() == 0)
     sizes.usable_bytes += disk_space_of(path_).root_only_free_bytes;  // The other writers may be root as well.
@@ -253,17 +311,17 @@ void DiskReserve::refill(SpaceUsage sizes) const {
   const std::int64_t now = reserved_bytes();
   const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
   if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable_bytes));
-  if (now > wanted + wanted / 16) resize_reserve(path_, ample);
+  const bool is_in_the_way = sizes.usable_bytes - now < 2 * now || now > max_reserve_bytes_ + sizes.file_growth_bytes;
+  if (now > wanted + wanted / 16 && is_in_the_way) resize_reserve(path_, ample);
 }
 
 bool DiskReserve::try_truncate_wal(Duration wait_for_lock) {
   bool emptied = false;
-  connection_.empty_wal(
-      wait_for_lock, [&] { resize_reserve(path_, 0); },
-      [&, refill_reserve = refill_under_lock(measure())](std::int64_t file_bytes) {
-        refill_reserve(file_bytes);
-        emptied = length_of(path_ + "-wal") < kKiB;
-      });
+  connection_.empty_wal(wait_for_lock, draw_down_to(0),
+                        [&, refill_reserve = refill_under_lock(measure())](std::int64_t file_bytes) {
+                          refill_reserve(file_bytes);
+                          emptied = length_of(path_ + "-wal") < kKiB;
+                        });
   return emptied;
 }
 

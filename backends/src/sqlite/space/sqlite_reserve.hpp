@@ -8,9 +8,11 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 
 #include "sqlite/sqlite_connection.hpp"
+#include "waybill/event_repository.hpp"
 
 namespace waybill::sqlite {
 
@@ -24,6 +26,10 @@ enum class Purpose { append, change, settle, remove, make_room };
 void release_reserve(const std::string& store, std::int64_t wanted);
 /// Frees space on a full disk for the WAL index, which even a reader needs. Call it with the real path before opening.
 void make_room_to_open(const std::string& store);
+
+/// Returns a finding if the disk is too full for new events, as an error if the reserve can't make up for that in
+/// delivery either. It only looks at the disk, since a relay that can't write can't leave word in the store.
+[[nodiscard]] std::optional<Finding> full_disk_finding(Connection& connection);
 
 /// Divides the disk space that a bounded store can have between its file, its WAL and its reserve. Sizes are in bytes.
 class DiskShare {
@@ -107,6 +113,7 @@ class DiskReserve {
   /// Sets the sizes that need no query.
   void measure_disk(SpaceUsage& sizes, std::int64_t file_bytes) const;
   bool try_truncate_wal(Duration wait_for_lock);
+  [[nodiscard]] BatchedIo::FreeRoom draw_down_to(std::int64_t kept_bytes) const;
   void refill(SpaceUsage sizes) const;
   [[nodiscard]] Connection::TakeRoom refill_under_lock(const SpaceUsage& earlier) const;
 
