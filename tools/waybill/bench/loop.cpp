@@ -68,7 +68,9 @@ void WaybillLoop::append(std::span<const NewEvent> events) {
 }
 
 std::size_t WaybillLoop::relay_batch(std::size_t limit) {
-  const ExchangeResult result = repository_->exchange(pending_settlements_, unordered_claim_request(limit));
+  ClaimRequest request = unordered_claim_request(limit);
+  request.ordering = ordering_;
+  const ExchangeResult result = repository_->exchange(pending_settlements_, request);
   for (const SettleStatus status : result.settled)
     if (status != SettleStatus::applied) throw std::runtime_error("the store fenced a valid settlement");
   pending_settlements_ = delivered_settlements(result.claimed.events);

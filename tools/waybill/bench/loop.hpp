@@ -37,7 +37,8 @@ class OutboxLoop {
 /// claims without order.
 class WaybillLoop final : public OutboxLoop {
  public:
-  explicit WaybillLoop(std::unique_ptr<IEventRepository> repository) : repository_(std::move(repository)) {}
+  explicit WaybillLoop(std::unique_ptr<IEventRepository> repository, Ordering ordering = Ordering::none)
+      : repository_(std::move(repository)), ordering_(ordering) {}
   void append(std::span<const NewEvent> events) override;
   std::size_t relay_batch(std::size_t limit) override;
   void finish() override;
@@ -45,6 +46,7 @@ class WaybillLoop final : public OutboxLoop {
 
  private:
   std::unique_ptr<IEventRepository> repository_;
+  Ordering ordering_;
   std::vector<Settlement> pending_settlements_;
 };
 

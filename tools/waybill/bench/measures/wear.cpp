@@ -98,8 +98,9 @@ void compare_disk_cost(Context& context, const BenchStoreFactory& store, std::si
   store.create(files.waybill_file);
   NaiveLoop::create(files.baseline_file);
   const NaiveOptions options{context.full_sync, false};
-  const DiskCostPerEvent ours =
-      measure_disk_cost([&] { return std::make_unique<WaybillLoop>(store.open(files.waybill_file)); }, batches, batch);
+  const DiskCostPerEvent ours = measure_disk_cost(
+      [&] { return std::make_unique<WaybillLoop>(store.open(files.waybill_file), Ordering::aggregate); }, batches,
+      batch);
   const DiskCostPerEvent naive =
       measure_disk_cost([&] { return std::make_unique<NaiveLoop>(files.baseline_file, options); }, batches, batch);
   remove_database(files.waybill_file);
@@ -123,7 +124,9 @@ void measure_disk_wear(Context& context) {
   Url url = context.store.url();
   if (url.option("profile") == nullptr) url.query.emplace_back("profile", "device");
   const BenchStoreFactory store(std::move(url));
-  compare_disk_cost(context, store, context.sizes.append_1_events * context.sizes.turns_per_round, 1, below(10'000));
+  const std::size_t lone_events = context.sizes.append_1_events * context.sizes.turns_per_round;
+  compare_disk_cost(context, store, lone_events, 1, below(10'000));
+  compare_disk_cost(context, store.with_write_once(true), lone_events, 1, below(5'000), ", write-once");
   compare_disk_cost(context, store, context.sizes.append_1_events, 64, std::nullopt);
   compare_disk_cost(context, store.with_write_once(true), context.sizes.append_1_events, 64, below(1'500),
                     ", write-once");
