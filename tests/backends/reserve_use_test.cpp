@@ -89,6 +89,17 @@ TEST_CASE("a program that takes all free space during each transaction does not 
   CHECK(deliver_all(*file.open()).size() == 500);
 }
 
+TEST_CASE("a commit does not draw on the part of the reserve that its own checkpoint needs") {
+  const auto disk = SmallDisk::make("2m");
+  if (disk == nullptr) return skip("mounting is not allowed here");
+  StoreFile file(disk->path());
+  const auto store = file.create();
+  std::vector<NewEvent> events = make_events("E", 100);
+  for (NewEvent& event : events) event.event_payload = '"' + std::string(9000, 'x') + '"';
+  CHECK(code_of([&] { (void)store->append(events); }) == ErrorCode::full);
+  require_works(*store, "small");
+}
+
 TEST_CASE("the verdict names a full disk, as critical once the reserve is gone too") {
   const auto disk = SmallDisk::make("3m");
   if (disk == nullptr) return skip("mounting is not allowed here");

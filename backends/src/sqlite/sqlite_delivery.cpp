@@ -61,7 +61,7 @@ std::vector<AppendResult> append_within_max_bytes(Store& store, backends::Batch&
                                                                       : std::to_string(batch.events.size()) +
                                                                             " events at once are too many") +
                                             " for max_bytes=" + std::to_string(store.options().max_bytes) +
-                                            "; append less, or raise it; nothing was written");
+                                            "; append fewer bytes, or raise it; nothing was written");
   const auto deadline = std::chrono::steady_clock::now() + std::min(store.options().busy_timeout, kLongest);
   int restarts_left = 6;
   Duration pause = std::chrono::milliseconds{1};

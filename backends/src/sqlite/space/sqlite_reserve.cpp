@@ -233,9 +233,9 @@ BatchedIo::FreeRoom DiskReserve::draw_down_to(std::int64_t kept_bytes) const {
 // even that if the checkpoint no longer fits anyway.
 void DiskReserve::begin(bool draw) {
   if (is_low()) sizes_at_begin_ = measure();
-  const bool draws = draw && is_disk_low_;
-  connection_.allow_zeroing(!draws);
-  if (!draws) return;
+  draws_ = draw && is_disk_low_;
+  connection_.allow_zeroing(!draws_);
+  if (!draws_) return;
   connection_.before_write_unlock(refill_under_lock(sizes_at_begin_));
   connection_.io().on_disk_full(draw_down_to(sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0));
 }
@@ -275,6 +275,7 @@ void DiskReserve::check_space_before_commit(Purpose purpose) {
   if (purpose == Purpose::append) needed += sizes.delivery_space_bytes;
   if (purpose == Purpose::change) needed += sizes.working_space_bytes / 2;
   if (purpose == Purpose::settle) needed += sizes.working_space_bytes / 3;
+  if (draws_) connection_.io().on_disk_full(draw_down_to(needed));  // The commit has yet to write most of its pages.
   if (reserved_bytes() >= needed || resize_reserve(path_, needed)) return;
   throw StorageError(ErrorCode::full,
                      "no room on the disk: what is left is kept for delivery and purge; nothing was written");

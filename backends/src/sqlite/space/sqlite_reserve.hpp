@@ -123,6 +123,7 @@ class DiskReserve {
   std::string path_;
   std::int64_t max_reserve_bytes_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
   bool is_disk_low_{false};
+  bool draws_{false};          ///< The running transaction may use the reserve.
   SpaceUsage sizes_at_begin_;  ///< The sizes at begin(). They are measured only on a disk that is low.
   std::uint64_t maintain_call_count_{0};
   int wal_pages_reserved_for_{128};  ///< A longer WAL needs a larger reserve.
