@@ -29,8 +29,8 @@ MOST_BYTES = 1.5  # times the necessary ones
 # The protocol and the number of sensors. MQTT 5 tells the relay the broker's limit; with 3.1.1 the broker hangs up.
 CASES = {"mqtt3-lone": ("mqtt3", 1), "mqtt3-several": ("mqtt3", 3), "mqtt5-several": ("mqtt5", 3),
          "http-lone": ("http", 1), "http-several": ("http", 3)}
-# While a reading is overdue on an idle link, the clock gains so many seconds each second. The relay's own pauses, of
-# up to 30 seconds, don't follow that clock, so the hour must outlast a few of them.
+# While a reading waits beside an idle link, the clock gains so many seconds each second. That leaves out none of the
+# relay's probes, which are up to 30 seconds apart, and a busy machine has two true minutes for the hour.
 HASTE = 30 / SLOWNESS
 
 
@@ -157,6 +157,7 @@ class Week:
         protocol, sensors = CASES[folder.name]
         chance = random.Random(f"{options.seed} {folder.name}")
         self.folder, self.command, self.is_over = folder, options.waybill, is_over
+        self.is_short = options.short
         self.period = 6 * HOUR if options.short else HOUR // 2
         # So many seconds pass truly when a trouble begins, for the relay's timeouts and pauses to run.
         self.dwell = 3 if options.short else 15
@@ -199,11 +200,14 @@ class Week:
                 self.clock.skip(at * self.period - self.clock.now())
                 self.take(step, self.readings[at], is_new=at > 0 and step != self.steps[at - 1])
                 self.await_readings(until=(at + 1) * self.period)
+                if step.link == UP and step.first_sensor[-1] == BAD and not self.is_short:
+                    self.hasten(until=(at + 1) * self.period)
             self.await_readings(until=float("inf"))
             self.judge_arrivals()
         except Fault as fault:
             self.note(f"{fault}\n{self.waybill('check').stdout}{self.waybill('stats').stdout}"
                       + self.waybill("list", "--status", "pending,in_progress,failed").stdout)
+            say(f"{self.folder.name} has failed; see {self.log.name}")
             return f"{self.folder.name}, in hour {self.clock.now() / HOUR:.1f}: {fault}"
         print(f"{self.folder.name}: {len(self.good):,} good readings, of which none waited over "
               f"{self.longest_wait:.0f} s; {self.link.carried:,} bytes, {self.link.carried / self.necessary:.2f} times "
@@ -253,16 +257,20 @@ class Week:
         self.watch(lambda: self.link.idle_seconds() > 0.03
                    and (self.link.state != UP or not self.owed or self.clock.now() >= until))
 
-    def watch(self, is_done):
+    def hasten(self, until):
+        """One long skip would hide the bytes that the relay spends on a bad reading meanwhile."""
+        self.watch(lambda: self.link.idle_seconds() > 0.03 and self.clock.now() >= until, always_hastens=True)
+
+    def watch(self, is_done, always_hastens=False):
         hastened = time.monotonic()
         while True:
             self.judge_progress()
             if is_done():
                 return
             time.sleep(0.02)
-            if self.link.state != UP or not self.owed or self.link.idle_seconds() < 1:
+            if self.link.state != UP or not (self.owed or always_hastens):
                 hastened = time.monotonic()
-            elif time.monotonic() - hastened > 1:
+            elif time.monotonic() - hastened > 1 and self.link.idle_seconds() > 0.5:
                 self.clock.skip(HASTE)
                 hastened = time.monotonic()
 
@@ -304,10 +312,7 @@ def play(stack, folder, options):
     def play_case(name):
         (folder / name).mkdir()
         with contextlib.ExitStack() as own:
-            fault = Week(own, folder / name, options, broker, is_over).play()
-        if fault:
-            say(fault)
-        return fault
+            return Week(own, folder / name, options, broker, is_over).play()
 
     # The cases mostly wait for their links, so they run side by side.
     pool = stack.enter_context(ThreadPoolExecutor(len(names)))
