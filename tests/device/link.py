@@ -21,6 +21,7 @@ class Link(contextlib.AbstractContextManager):
         self.target, self.rate = target, rate
         self.state, self.carried = REFUSING, 0
         self._lock, self._sockets, self._listener = threading.Lock(), set(), None
+        self._unanswered = []  # A silent link does not even tell the device that a connection has ended.
         self._busy_until = {"out": 0.0, "in": 0.0}
         # Keeps the port while nothing listens on it.
         self._holder = self._bound(0)
@@ -40,6 +41,8 @@ class Link(contextlib.AbstractContextManager):
                 for one in self._sockets:
                     _break_off(one)
                 self._sockets.clear()
+                while self._unanswered:
+                    self._unanswered.pop().close()
             if state == REFUSING:
                 self._listener.shutdown(socket.SHUT_RDWR)
                 self._listener = None
@@ -67,28 +70,32 @@ class Link(contextlib.AbstractContextManager):
             while True:
                 near = listener.accept()[0]
                 with self._lock:
-                    if self.state == REFUSING:
-                        near.close()
-                        continue
-                    self._sockets.add(near)
                     if self.state == UP:
+                        self._sockets.add(near)
                         threading.Thread(target=self._join, args=(near,), daemon=True).start()
+                    else:
+                        self._give_up(near)
+
+    def _give_up(self, near):
+        if self.state == SILENT:
+            self._unanswered.append(near)
+        else:
+            near.close()
 
     def _join(self, near):
         with socket.create_connection(("127.0.0.1", self.target)) as far:
             with self._lock:
-                if near not in self._sockets:
-                    return
-                self._sockets.add(far)
+                if near in self._sockets:
+                    self._sockets.add(far)
+                else:  # The link has gone down meanwhile.
+                    _break_off(far)
             back = threading.Thread(target=self._carry, args=(far, near, "in"), daemon=True)
             back.start()
             self._carry(near, far, "out")
             back.join()
             with self._lock:
-                if self.state == UP:  # A silent link does not even tell the device that its connection has ended.
-                    self._sockets.discard(near)
-                    near.close()
-                self._sockets.discard(far)
+                self._sockets -= {near, far}
+                self._give_up(near)
 
     def _carry(self, source, sink, direction):
         def is_connected():
