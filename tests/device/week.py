@@ -327,7 +327,8 @@ def main():
                         or (1 if os.environ.get("CI") else random.randrange(1_000_000)))
     parser.add_argument("--short", action="store_true", help="each trouble once, and 4 readings a day instead of 48")
     parser.add_argument("--only", nargs="+", choices=CASES, help="default: all whose protocol the program has")
-    parser.add_argument("--troubles", nargs="*", choices=TROUBLES, default=TROUBLES, help="default: all")
+    parser.add_argument("--troubles", nargs="*", choices=TROUBLES, default=TROUBLES,
+                        help="default: all. Without large events, the limit of bytes leaves hardly room for a retry")
     parser.add_argument("--unshared", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if not options.unshared:
