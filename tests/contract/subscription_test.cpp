@@ -64,6 +64,31 @@ TEST_CASE_METHOD(Subscribed, "each subscription gets its matching events once, i
   CHECK(stats_of("all").delivered == 2);
 }
 
+TEST_CASE_METHOD(Subscribed, "a narrowed filter cancels the queued and the failing deliveries that it excludes",
+                 "[built-in]") {
+  const auto append_for = [&](const std::string& number, const std::string& tenant) {
+    NewEvent event = make_event(number, "one aggregate");
+    event.event_payload = R"({"tenant": ")" + tenant + "\"}";
+    append(event);
+  };
+  subscribe(subscription_named("acme"));
+  subscribers["acme"].answer = [](const Event&) { return Outcome::retry("not now"); };
+  append_for("failing", "globex");
+  drain();
+  append_for("first", "acme");
+  append_for("queued", "globex");
+  append_for("second", "acme");
+  subscriptions().update();
+  REQUIRE(subscriptions().change(
+      "acme", [](Subscription& one) { one.wants.members = {MemberMatch::parse("payload.tenant=acme")}; }));
+  subscribers["acme"].answer = [](const Event&) { return Outcome::delivered(); };
+  wait(1h);
+  drain();
+  CHECK(subscribers["acme"].offered == Numbers{"failing", "first", "second"});
+  CHECK(stats_of("acme").cancelled == 2);
+  CHECK(subscriptions().deliveries_of(get("queued")).at(0).state == DeliveryIs::cancelled);
+}
+
 TEST_CASE_METHOD(Subscribed, "a subscription can start at new events, a given time, or the oldest event",
                  "[large][built-in]") {
   const bool another_was_first = GENERATE(false, true);

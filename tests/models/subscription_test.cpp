@@ -52,6 +52,7 @@ class SubscriptionHistory {
   }
 
   void play() {
+    adopt_cancellations_by_filters();
     const int what = dice_.between(0, 99);
     if (what < 18) return append();
     if (what < 42) return is_healthy_ && dice_.percent(50) ? drain() : work();
@@ -88,6 +89,16 @@ class SubscriptionHistory {
   void note(const std::string& line) { story_ += line + '\n'; }
   void check(bool holds, const std::string& what) const {
     if (!holds) FAIL(what << ", after:\n" << story_);
+  }
+  /// A delivery that the filter has ceased to match is cancelled when its turn comes, which the model does not predict.
+  void adopt_cancellations_by_filters() {
+    for (auto& [name, one] : plain_)
+      for (auto& [id, delivery] : one.deliveries) {
+        if (delivery.state != State::owed || one.wants(events_.at(id))) continue;
+        for (const Delivery& stored : subscriptions_.deliveries_of(events_.at(id)))
+          if (stored.subscription == name && stored.state == Delivery::State::cancelled)
+            delivery.state = State::cancelled;
+      }
   }
   void wait(Duration length) {
     note("wait " + std::to_string(length / 1s) + "s");
@@ -288,10 +299,11 @@ class SubscriptionHistory {
     if (!one.deliveries.contains(id) || one.deliveries.at(id).state != State::owed) return "is not owed";
     if (one.definition.paused) return "is paused";
     const Event& event = events_.at(id);
+    if (!one.wants(event)) return "is not wanted";
     if (event.publish_status == Status::pending && !is_due(event, now)) return "is not due";
     for (const auto& [earlier, delivery] : one.deliveries) {
       if (earlier >= id || one.definition.order == Ordering::none) break;
-      const bool blocks = delivery.state == State::owed ||
+      const bool blocks = (delivery.state == State::owed && one.wants(events_.at(earlier))) ||
                           (delivery.state == State::dead && one.definition.dead_head == DeadHead::block);
       if (blocks && same_aggregate(events_.at(earlier), event) && holds_aggregate(events_.at(earlier), now))
         return "overtakes an earlier one";
@@ -340,6 +352,7 @@ class SubscriptionHistory {
 
   void compare_views() {
     scan();
+    adopt_cancellations_by_filters();
     std::set<Id> owed;
     for (const auto& [id, event] : events_) {
       std::map<std::string, State> expected;

@@ -333,7 +333,7 @@ DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest&
   return choice;
 }
 
-/// Reads the events of the first candidates, until the claim's bytes are reached or an event has changed.
+/// Reads the events of the first candidates, until the claim's bytes are reached or one of them must not be sent.
 std::vector<const Event*> DeliveryQueue::read_candidate_events(std::vector<Candidate>& candidates,
                                                                const ClaimRequest& request, EventCache& cache) {
   Ids ids;
@@ -344,18 +344,27 @@ std::vector<const Event*> DeliveryQueue::read_candidate_events(std::vector<Candi
   if (cache.lock_newly_due(events, txn_.now)) events = cache.read(ids, 0);
   Ids changed;
   Ids withdrawn;
+  Ids unwanted;
+  // The filter may have been narrowed since the delivery was queued, for instance to one customer's events.
+  const SubscriptionDefinition* definition = txn_.catalog.find(subscription_id_);
   std::size_t unchanged = events.size();
   for (std::size_t at = 0; at < events.size(); ++at) {
-    if (!is_gone_or_withdrawn(events[at], candidates[at].row)) {
+    if (is_gone_or_withdrawn(events[at], candidates[at].row)) {
+      (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
+    } else if (definition != nullptr && !definition->subscription.wants.wants(*events[at])) {
+      unwanted.push_back(ids[at]);
+    } else {
       candidates[at].row.aggregate = aggregate_key(*events[at]);
       continue;
     }
-    (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
     unchanged = std::min(unchanged, at);
   }
   has_written_ = has_written_ || !changed.empty();
   enqueue_changed(txn_, std::move(changed));
   withdraw(withdrawn);
+  if (!unwanted.empty())
+    give_up(tables_.queued_among(subscription_id_, unwanted), tables_.held_among(subscription_id_, unwanted),
+            Recipients::Fate::cancelled, "the subscription's filter no longer matches it");
   events.resize(unchanged);
   return events;
 }
