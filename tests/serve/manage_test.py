@@ -65,6 +65,15 @@ class FieldsTest(Case):
             self.assertIn(message, self.refused("subscriptions", "add", name, "--to", to))
         self.assertEqual(self.world.lines("subscriptions", "list"), [])
 
+    def test_a_url_cannot_widen_what_a_subscription_is_sent(self):
+        for name, restriction in (("a", ["--fields", "total"]), ("b", ["--template", "{{payload.total}}"])):
+            self.manage("add", name, "--to", "stdout:", *restriction)
+            before = self.manage("list", name)
+            for url in ("stdout:?fields=total,card", "stdout:?template={{payload}}"):
+                self.assertIn("use the keys", self.refused("subscriptions", "change", name, "--to", url))
+                self.assertIn("use the keys", self.refused("subscriptions", "add", "c", "--to", url, *restriction))
+            self.assertEqual(self.manage("list", name), before)
+
     def test_a_duplicate_subscription_name_is_refused_and_a_mistyped_one_gets_a_suggestion(self):
         self.manage("add", "billing", "--to", "stdout:")
         self.assertIn("already", self.refused("subscriptions", "add", "billing", "--to", "stdout:", status=1))

@@ -70,6 +70,21 @@ bool is_same_server(const std::string& one, const std::string& other) {
          a.port.value_or(usual) == b.port.value_or(usual);
 }
 
+bool has_payload_format(const std::string& to) {
+  return std::ranges::any_of(kPayloadFormatOptions, [&](const char* key) { return !url_option(to, key).empty(); });
+}
+
+/// A URL may come from a customer, so it must not widen what the keys `fields` and `template` let that customer see.
+void require_format_is_kept(const InputJson& fields, const Subscription& before) {
+  const auto text = fields.find("to");
+  if (text == fields.end() || !text->is_string() || !has_payload_format(text->get<std::string>())) return;
+  const auto is_given = [&](const char* key) {
+    return fields.contains(key) && !fields[key].empty() && fields[key] != "";
+  };
+  if (*text != before.to && (has_payload_format(before.to) || std::ranges::any_of(kPayloadFormatOptions, is_given)))
+    throw ConfigError("to: a URL can't change what this subscription is sent; use the keys fields and template");
+}
+
 /// Keeps the options `fields` and `template` of the old URL, so that the new address gets no parts of the payload that
 /// were withheld from the old one. Keeps the headers and the token only for the same server, because whoever may change
 /// the address need not be allowed to read them.
@@ -254,6 +269,7 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
   for (const auto& given : fields.items())
     if (std::find(keys.begin(), keys.end(), given.key()) == keys.end())
       throw ConfigError(given.key() + ": there is no such key; " + name_advice(given.key(), keys));
+  require_format_is_kept(fields, subscription);
   for (const SubscriptionField& field : kSubscriptionFields) {
     try {
       if (const auto given = fields.find(field.key); given != fields.end()) set_field(field, *given, subscription);
