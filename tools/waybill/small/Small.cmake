@@ -21,17 +21,8 @@ add_compile_options(
 # In one partition, each caller knows whether its callee throws and which registers it leaves alone.
 add_link_options(-flto-partition=one)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
-  add_compile_options(
-    # Long texts would each be padded to 32 bytes.
-    -malign-data=abi
-    # With a frame pointer, the unwind tables need not follow each push, and an address on the stack is a byte shorter.
-    -fno-omit-frame-pointer
-    -momit-leaf-frame-pointer
-    # A function that is barely longer than its call lets the caller drop temporaries once it is inlined.
-    --param=max-inline-insns-size=2
-    # These two passes add more code than they remove.
-    -fno-tree-dominator-opts
-    -fno-expensive-optimizations)
+  # Long texts would each be padded to 32 bytes.
+  add_compile_options(-malign-data=abi)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
   # The assembler writes unwind tables for all functions, GCC itself only for those that an exception can pass. The
