@@ -202,6 +202,19 @@ TEST_CASE("max_events: the deliveries of a dropped event go with it") {
   CHECK(std::tuple(stats.waiting, stats.lost, store->stats({}).dropped) == std::tuple(10U, 15U, 15U));
 }
 
+TEST_CASE_METHOD(Bounded, "max_bytes: a large event that makes the room takes no small ones with it") {
+  const auto store = open(OnFull::drop_oldest);
+  NewEvent large = make_event("large");
+  large.event_payload = '"' + std::string(300'000, 'x') + '"';
+  append(*store, large);
+  for (int at = 0; store->stats({}).dropped == 0; ++at) {
+    REQUIRE(at < 5000);
+    append(*store, kilobyte("E" + std::to_string(at)));
+  }
+  CHECK(store->stats({}).dropped == 1);
+  CHECK(deliver_all(*store).front() == "E0");
+}
+
 TEST_CASE_METHOD(Bounded, "max_bytes: archived events make room for new ones") {
   const auto store = open(GENERATE(OnFull::reject, OnFull::drop_oldest));
   for (int round = 0; round < 40; ++round) {

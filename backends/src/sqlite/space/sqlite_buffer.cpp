@@ -24,7 +24,7 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-constexpr std::int64_t kRowsPerRemoval = 10;  // Small, to remove few rows too many and keep the WAL short.
+constexpr std::int64_t kRowsPerRemoval = 10;  // Small, to purge few rows too many and keep the WAL short.
 
 using Ids = std::vector<std::int64_t>;
 using backends::Drops;
@@ -211,7 +211,11 @@ Buffer::RemovalOutcome Buffer::remove_events_until_room(std::span<const NewEvent
     if (next.rank > allowed_rank && has_higher_class_than_any(next, events))
       return RemovalOutcome::blocked_by_higher_class;
     allowed_rank = next.rank;
-    drop(takes_owed ? DropStage::finished : DropStage::waiting, next);
+    // One large event may make all the room, and the small ones behind it would then be lost for nothing.
+    for (const std::int64_t id : next.ids) {
+      drop(takes_owed ? DropStage::finished : DropStage::waiting, {{id}, next.rank});
+      if (shortage() == nullptr) break;
+    }
     --removals_left_;
   }
   return RemovalOutcome::has_room;
