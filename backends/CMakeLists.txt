@@ -35,7 +35,7 @@ if(WAYBILL_WITH_SQLITE)
   waybill_sources_in(waybill_backends src/sqlite sqlite_claim sqlite_connection sqlite_delivery sqlite_dialect
     sqlite_errors sqlite_options sqlite_outbox sqlite_pace sqlite_queries sqlite_repository sqlite_rollup
     sqlite_statement sqlite_store sqlite_table sqlite_types sqlite_upkeep sqlite_wakeup sqlite_wal sqlite_rules
-    sqlite_testing sqlite_write_once sqlite_writer sqlite_batched_io)
+    sqlite_testing sqlite_write_once sqlite_writer sqlite_batched_io sqlite_files)
   waybill_sources_in(waybill_backends src/sqlite/schema sqlite_own_tables sqlite_schema sqlite_shape)
   waybill_sources_in(waybill_backends src/sqlite/recovery sqlite_backup sqlite_damage sqlite_diagnose sqlite_losses
     sqlite_mark sqlite_recovery sqlite_wal_damage sqlite_kept_copies)

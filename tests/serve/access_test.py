@@ -113,7 +113,8 @@ class AccessTest(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, "only root can act as another user")
     def test_without_tokens_other_users_get_only_metrics_and_probes(self):
         self.world.put([event(1)])
-        for words, host in ((("serve",), "127.0.0.1"), (("serve",), "::1"), (("relay", "--to", "stdout:"), "127.0.0.1")):
+        relay = ("relay", "--to", "stdout:")
+        for words, host in ((("serve",), "127.0.0.1"), (("serve",), "::1"), (relay, "127.0.0.1")):
             port = free_port()
             self.world.start(WAYBILL, *words, "--store", "sqlite:events.db", "--listen",
                              f"[{host}]:{port}" if ":" in host else port,

@@ -13,7 +13,7 @@ constexpr std::array kKnown{
                  [](const Scenario&, const DestinationPlan& to) {
                    return to.receiver.when_bad && to.receiver.capacity.kind != Capacity::Kind::unlimited;
                  },
-                 305},
+                 431},
     KnownFailure{"a low rate limit is lost, and found again only after a third of the tries are refused", "delay waste",
                  [](const Scenario&, const DestinationPlan& to) {
                    return to.receiver.capacity.is_rate() && to.receiver.capacity.limit <= 20;
@@ -23,7 +23,7 @@ constexpr std::array kKnown{
                  [](const Scenario& all, const DestinationPlan&) {
                    return all.ordering == Ordering::none && all.traffic.aggregates_with_followers() > 0;
                  },
-                 315}};
+                 31}};
 
 }  // namespace
 

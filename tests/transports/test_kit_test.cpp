@@ -83,7 +83,8 @@ TEST_CASE("the test kit keeps an aggregate in order, and a dead event blocks it 
   TestRelay relay({.dead_head = dead_head});
   relay.destination().answer_with(
       [](const Event& event) { return event.event_no == "a1" ? Outcome::retry("no") : Outcome::delivered(); });
-  for (const NewEvent& event : {paid("a1", "a"), paid("a2", "a"), paid("b1", "b")}) relay.append(event);
+  for (const NewEvent& event : {with_five_attempts(paid("a1", "a")), paid("a2", "a"), paid("b1", "b")})
+    relay.append(event);
   relay.run();
   CHECK(relay.destination().delivered() == Numbers{"b1"});
   CHECK(relay.dead().empty());

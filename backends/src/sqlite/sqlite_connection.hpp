@@ -13,23 +13,13 @@
 
 #include "common/buffer_places.hpp"
 #include "sqlite/sqlite_batched_io.hpp"
+#include "sqlite/sqlite_files.hpp"
 #include "sqlite/sqlite_pace.hpp"
 #include "sqlite/sqlite_statement.hpp"
 #include "sqlite/sqlite_wal.hpp"
 #include "waybill/backends/sqlite.hpp"
 
 namespace waybill::sqlite {
-
-/// The file that SQLite opens for `path`, be it there or not: absolute, and without symbolic links. The WAL and all
-/// else that belongs to a store lie beside that one.
-[[nodiscard]] std::string real_path_of(const std::string& path);
-
-[[nodiscard]] bool is_on_disk(const std::string& path);
-[[nodiscard]] bool is_mounted_read_only(const std::string& path);
-/// Returns whether nobody can write there, unlike on a mount that is read-only for one container or service.
-[[nodiscard]] bool is_on_read_only_disk(const std::string& path);
-/// Returns the file's size in bytes, or 0 if it is not there.
-[[nodiscard]] std::int64_t length_of(const std::string& path);
 
 using BareHandle = std::unique_ptr<sqlite3, decltype(&sqlite3_close)>;
 /// Opens a file that exists for writing, with none of our settings.

@@ -9,6 +9,13 @@
 
 namespace waybill::subscribed {
 
+inline constexpr Duration kMaxScanPause = std::chrono::seconds{5};
+inline constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kMaxScanPause};
+inline constexpr Pacing kDueScanPacing{10, std::chrono::milliseconds{100}, kMaxScanPause};
+inline constexpr Pacing kPendingScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
+inline constexpr Pacing kDeliveryScanPacing{20, std::chrono::milliseconds{500}, kMaxScanPause};
+inline constexpr Pacing kTableScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
+
 /// Repeats one scan so that it takes a fixed share of the relay's time. A fixed interval would not do, because a scan's
 /// cost grows with the store. If the store can tell that nobody has committed since a scan began, no further scan
 /// follows, so an idle relay comes to rest.

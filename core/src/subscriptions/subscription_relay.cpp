@@ -24,12 +24,6 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr Duration kPeriodicTaskInterval = std::chrono::minutes{1};
-constexpr Duration kMaxScanPause = std::chrono::seconds{5};
-constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kMaxScanPause};
-constexpr Pacing kDueScanPacing{10, std::chrono::milliseconds{100}, kMaxScanPause};
-constexpr Pacing kPendingScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
-constexpr Pacing kDeliveryScanPacing{20, std::chrono::milliseconds{500}, kMaxScanPause};
-constexpr Pacing kTableScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
 
 }  // namespace
 }  // namespace waybill::subscribed
