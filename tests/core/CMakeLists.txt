@@ -6,7 +6,6 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   change_log_test.cpp
   cloudevents_test.cpp
   codec_test.cpp
-  database_url_test.cpp
   error_test.cpp
   event_test.cpp
   idle_pace_test.cpp
@@ -27,3 +26,6 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   temporary_file_test.cpp
   time_test.cpp
   url_test.cpp)
+if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
+  target_sources(waybill_core_tests PRIVATE database_url_test.cpp)
+endif()

@@ -24,6 +24,13 @@ struct OptionTranslation {
   std::string_view to_value;     ///< If it is empty, the value stays.
 };
 
+// A build without them refuses a server's URL anyway, and a device's program is spared the tables below.
+#ifdef WAYBILL_WITHOUT_SERVER_STORES
+constexpr bool kHasServerStores = false;
+#else
+constexpr bool kHasServerStores = true;
+#endif
+
 constexpr std::string_view kTrueSpellings = "true|1|yes";
 constexpr std::string_view kFalseSpellings = "false|0|no";
 constexpr std::string_view kMysqlTlsModeOptions = "sslMode|ssl-mode|ssl_mode";
@@ -204,7 +211,7 @@ bool is_sqlite_tuning_option(std::string_view name, std::string_view value) {
 void translate_driver_options(Url& url, UrlDialect dialect) {
   if (url.scheme == "sqlite" && dialect == UrlDialect::jdbc)
     std::erase_if(url.query, [](const auto& one) { return is_sqlite_tuning_option(one.first, one.second); });
-  if (!url.has_authority || !is_database_scheme(url.scheme)) return;
+  if (!kHasServerStores || !url.has_authority || !is_database_scheme(url.scheme)) return;
   // A value with an @ and then a slash may be the end of an unescaped password, as in `mysql://u:a?b=c@host/db`. The
   // options then stay as they are, because messages can hide that password only while the @ is still there.
   const auto ends_login = [&](const auto& one) {

@@ -20,6 +20,8 @@ add_compile_options(
   --param=uninlined-function-insns=5)
 # In one partition, each caller knows whether its callee throws and which registers it leaves alone.
 add_link_options(-flto-partition=one)
+# Otherwise the code is padded to a page at both ends. On ARM this is the default.
+add_link_options(-Wl,-z,noseparate-code)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   # Long texts would each be padded to 32 bytes.
   add_compile_options(-malign-data=abi)
