@@ -41,6 +41,12 @@ bool leaves_machine_unencrypted(const std::string& address) {
   return host != "localhost" && host != "::1" && !is_loopback_number;
 }
 
+#ifdef WAYBILL_WITHOUT_KAFKA
+constexpr bool kHasKafka = false;
+#else
+constexpr bool kHasKafka = true;
+#endif
+
 /// Checks the `name=value` settings that are passed through to librdkafka. Those that the Kafka transport refuses, such
 /// as the ones that switch verification off, need no warning.
 void check_librdkafka_settings(const std::string& settings, char separator, UrlSecurityFindings& found) {
@@ -84,7 +90,7 @@ std::vector<Finding> find_security_weaknesses(std::string_view text) {
       found.add("names a certificate, but is not encrypted", "write https://");
     else if (found.has_option("ca_file") && skips_verification(found.url))
       found.add("names a ca_file, but verify=no accepts any certificate", "leave verify out");
-    if (found.url.scheme == "kafka") check_kafka_security(found);
+    if (kHasKafka && found.url.scheme == "kafka") check_kafka_security(found);
   } catch (const ConfigError&) {
     return found.findings;  // The error is reported when the URL is opened.
   }
