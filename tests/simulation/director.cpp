@@ -1,6 +1,7 @@
 #include "simulation/director.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "simulation/demand.hpp"
 #include "simulation/relay_process.hpp"
@@ -164,7 +165,12 @@ class Director {
 
   void await_good_readings() {
     const auto is_missing = [](const auto& entry) { return !entry.second.is_bad && !entry.second.has_arrived; };
-    await(3h, "silenced", "a good event waits behind a bad one for hours",
+    // While nothing arrives, an aggregate with only bad events gets its share of the probes.
+    std::set<const Line*> all_bad;
+    for (const auto& [key, owed] : world_.deliveries.all()) all_bad.insert(owed.line);
+    for (const auto& [key, owed] : world_.deliveries.all())
+      if (!owed.is_bad) all_bad.erase(owed.line);
+    await(3h * (1 + std::ssize(all_bad)), "silenced", "a good event waits behind a bad one for hours",
           [&] { return std::ranges::none_of(world_.deliveries.all(), is_missing); });
   }
 
