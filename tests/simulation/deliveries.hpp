@@ -46,8 +46,8 @@ struct Owed {
   bool has_arrived{false};
   bool is_delivered{false};    ///< A relay has heard that it has arrived.
   bool may_be_skipped{false};  ///< It has been dead or cancelled, so that later events need not wait for it.
-  std::optional<Timestamp>
-      failed_in_claim{};  ///< The time of the claim in which it last failed, if that lets its followers be tried.
+  /// The time of the claim in which it last failed, if that lets its followers be tried.
+  std::optional<Timestamp> failed_in_claim{};
 };
 
 /// It sees appends, and the beginning and end of each delivery. What else can end a delivery, such as a cancellation,

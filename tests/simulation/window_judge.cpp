@@ -89,6 +89,13 @@ void WindowJudge::ended(const Event& event, const Outcome& outcome) {
   may_hold_back_ =
       may_hold_back_ || outcome.kind == Outcome::Kind::unavailable || failures_in_a_row_ >= kFailuresThatMayPause;
   unrecorded_[event.id] = elapsed();
+  // The failures that this event was sent to explain have waited for its outcome.
+  if (const Owed* one = world_.deliveries.find(destination_, event.id); one != nullptr && event.last_publish_time)
+    for (const auto& [id, earlier] : one->line->events) {
+      if (id >= event.id) break;
+      if (earlier->failed_in_claim != event.last_publish_time) continue;
+      if (const auto waiting = unrecorded_.find(id); waiting != unrecorded_.end()) waiting->second = elapsed();
+    }
 }
 
 // A kill would charge an attempt to every row that the relay has claimed.
