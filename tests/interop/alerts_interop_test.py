@@ -120,8 +120,9 @@ def destination_story(story, names):
         world.waybill("retry", "--status", "dead", *chosen)
         story.expect_of_each("down", ["DestinationDown"], port, {names["dead"]: 0, names["up"]: 0})
 
-        world.put([event(3)])
         relay.kill()
+        relay.wait()  # A relay that saw the next event would hold it behind the refused one, which is another alert.
+        world.put([event(3)])
         lost = {"waybill_relays_running": 0, names["owed"]: 2}
         story.expect("the relay was killed", ["RelayMissing", "DestinationDown"], [story.page(story.serve, lost)])
     finally:
