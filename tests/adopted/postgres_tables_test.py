@@ -90,7 +90,8 @@ class PostgresTables(unittest.TestCase):
         self.describe(states % "gone", publish_status="state")
         self.assertIn("can't be 'gone'", self.waybill("init", statuses=range(1, 9)).stderr)
         self.adopt(states % "lost", publish_status="state", fail_reason="why", retry_count="tries")
-        log = self.waybill("relay", "--to", "exec:false", "--drain", statuses=range(9)).stderr
+        few_attempts = "--retry", "1m;attempts=5"  # Of many, the last counts only if another event has arrived.
+        log = self.waybill("relay", "--to", "exec:false", *few_attempts, "--drain", statuses=range(9)).stderr
         self.assertIn("no index", log)  # This one has no failed rows.
         self.assertEqual(self.sql("SELECT state, length(why), tries FROM box"), [("lost", 5, 32767)])
         self.waybill("retry", "box:1")

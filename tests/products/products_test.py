@@ -169,9 +169,9 @@ class Products(ShopCase):
     def test_cap_deletes_no_message_that_is_dead(self):
         """Its collector takes what is Succeeded or Failed and has an ExpiresAt that has passed."""
         shop = self.shop(products.Cap)
-        shop.write([0], StatusName="Queued", ExpiresAt=plain(products.START), Retries=39)
+        shop.write([0], StatusName="Queued", ExpiresAt=plain(products.START), Retries=4)
         shop.waybill("init")
-        shop.waybill("relay", "--to", "exec:false", "--drain", statuses=range(9))
+        shop.waybill("relay", "--to", "exec:false", "--retry", "1m;attempts=5", "--drain", statuses=range(9))
         self.assertEqual(shop.rows(shop.names("StatusName", "ExpiresAt")), [("Failed", None)])
 
     def test_masstransit_rows_of_consumers_and_rows_that_are_not_due_are_not_delivered(self):
