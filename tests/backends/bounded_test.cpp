@@ -205,7 +205,7 @@ TEST_CASE("max_events: the deliveries of a dropped event go with it") {
 TEST_CASE_METHOD(Bounded, "max_bytes: a large event that makes the room takes no small ones with it") {
   const auto store = open(OnFull::drop_oldest);
   NewEvent large = make_event("large");
-  large.event_payload = '"' + std::string(300'000, 'x') + '"';
+  large.event_payload = '"' + std::string(120'000, 'x') + '"';
   append(*store, large);
   for (int at = 0; store->stats({}).dropped == 0; ++at) {
     REQUIRE(at < 5000);

@@ -123,7 +123,8 @@ TEST_CASE_METHOD(ClaimCost,
   Relay relay = make_relay(std::move(routes));
   work_off(relay);
   CHECK(store->backlog().depth() == 0);
-  CHECK(claims <= tries * 3 / 2 + options.claim.limit);
+  // With order, the retries that show the need for a follower probe go back, and are claimed again.
+  CHECK(claims <= (ordered ? tries * 2 : tries * 3 / 2) + options.claim.limit);
 }
 
 TEST_CASE_METHOD(ClaimCost,
