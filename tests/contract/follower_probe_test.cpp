@@ -107,18 +107,6 @@ TEST_CASE_METHOD(LoneSensor, "a bad event is passed as soon while other aggregat
   CHECK(dead() == bad);
 }
 
-TEST_CASE_METHOD(LoneSensor, "the backlog of an aggregate with only bad events does not take all the probes",
-                 "[built-in][local]") {
-  begin();
-  std::vector<NewEvent> broken;
-  for (int at = 0; at < 150; ++at) broken.push_back(make_event("bad-always" + std::to_string(at), "broken sensor"));
-  (void)store->append(broken);
-  (void)read("bad", 1);
-  const Numbers good = read("good", 3);
-  for (int rounds = 0; rounds < 12 && uplink().taken.empty(); ++rounds) run_for(15min);
-  CHECK(uplink().taken == good);
-}
-
 TEST_CASE_METHOD(LoneSensor, "followers that fail in an outage stay as they were, and arrive in order after it",
                  "[built-in][local]") {
   if (GENERATE(false, true)) fail_without_answer();

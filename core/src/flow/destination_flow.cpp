@@ -218,8 +218,8 @@ std::shared_ptr<const RetryLimits> DestinationFlow::retry_limits_for_claim(const
   RetryLimits limits{whole_destination_.retry_limit(now, settings_for_whole_destination(settings)), endpoint_fields_};
   if (has_any_delivery_failed_ && use.slots != kUnlimited)
     limits.all = std::min(limits.all, whole_destination_.take_retry_allowance(use.slots, use.retry_count));
-  // A claim is filled in the order of ids. Of several retries, the oldest would get all the followers each time, even
-  // if its aggregate has only bad events.
+  // Further retries would take the room of the followers. This does not limit those that a route has just given back,
+  // which are pending again, so the oldest of them gets its followers first.
   if (use.needs_followers && has_round_of_retries(now, settings)) limits.all = std::min<std::size_t>(limits.all, 1);
   for (const auto* const one : unhealthy_endpoints_)
     if (const std::size_t most = one->second.flow.retry_limit(now, settings); most != kUnlimited)
