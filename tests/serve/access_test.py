@@ -41,7 +41,8 @@ def connect_as(user, host, port):
     """A socket belongs to the user who has created it."""
     os.seteuid(user)
     try:
-        return socket.create_connection((host, port), PATIENCE)
+        # A text would need a codec, which that user may be unable to import.
+        return socket.create_connection((host.encode(), port), PATIENCE)
     finally:
         os.seteuid(0)
 
