@@ -107,6 +107,27 @@ TEST_CASE_METHOD(LoneSensor, "a bad event is passed as soon while other aggregat
   CHECK(dead() == bad);
 }
 
+TEST_CASE_METHOD(LoneSensor, "the backlogs of aggregates with only bad events do not take all the probes",
+                 "[built-in][local]") {
+  const int broken_sensors = GENERATE(1, 6);
+  const bool runs_from_timer = GENERATE(false, true);
+  CAPTURE(broken_sensors, runs_from_timer);
+  begin();
+  std::vector<NewEvent> broken;
+  for (int at = 0; at < 300; ++at)
+    broken.push_back(make_event("bad-always" + std::to_string(at), "broken " + std::to_string(at % broken_sensors)));
+  (void)store->append(broken);
+  (void)read("bad", 1);
+  const Numbers good = read("good", 3);
+  for (int runs = 0; runs < (runs_from_timer ? 200 : 40) && uplink().taken.empty(); ++runs) {
+    run_for(runs_from_timer ? 0min : 15min);
+    if (!runs_from_timer) continue;
+    stop();
+    wait(15min);
+  }
+  CHECK(uplink().taken == good);
+}
+
 TEST_CASE_METHOD(LoneSensor, "followers that fail in an outage stay as they were, and arrive in order after it",
                  "[built-in][local]") {
   if (GENERATE(false, true)) fail_without_answer();

@@ -14,6 +14,8 @@ class Uplink : public Subscribed {
 
   Uplink() {
     subscribers.options.relay.claim.dead_head = DeadHead::skip;
+    // Too small to move a retry's time, but each new relay draws other probes.
+    subscribers.random = [this] { return ++draws_ * 1e-12; };
     uplink().answer = [this](const Event& event) {
       clock().advance(answer_takes);
       subscribers.stopwatch += answer_takes;
@@ -95,11 +97,11 @@ class Uplink : public Subscribed {
                       .cancel_dead = policy.cancel_dead});
     RelayOptions options = subscribers.options.relay;
     options.claim.owner = "route-relay";
-    route_relay_ = std::make_unique<Relay>(
-        *connection_, std::move(routes), options, [] { return 0.0; }, telemetry_);
+    route_relay_ = std::make_unique<Relay>(*connection_, std::move(routes), options, subscribers.random, telemetry_);
   }
 
   Way way_{Way::route};
+  int draws_{0};
   NoTelemetry telemetry_;
   std::optional<WriteOnce> write_once_;
   std::unique_ptr<IEventRepository> connection_;

@@ -1,6 +1,7 @@
 #pragma once
 // Destinations of subscriptions that a test plays, and relays that it steps.
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -41,8 +42,7 @@ class Subscribers {
   [[nodiscard]] std::unique_ptr<SubscriptionRelay> relay(IEventRepository& store,
                                                          const std::string& owner = "relay-a") {
     options.relay.claim.owner = owner;
-    auto made = std::make_unique<SubscriptionRelay>(
-        store, options, [] { return 0.0; }, telemetry_);
+    auto made = std::make_unique<SubscriptionRelay>(store, options, random, telemetry_);
     made->open();
     return made;
   }
@@ -63,6 +63,7 @@ class Subscribers {
   }
 
   SubscriptionOptions options;
+  std::function<double()> random{[] { return 0.0; }};
   Duration stopwatch{0};
 
  private:

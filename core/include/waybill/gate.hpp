@@ -148,6 +148,8 @@ class Gate {
   [[nodiscard]] bool isolate(Pass& pass, Timestamp now);
   /// Returns 0 unless later events of its aggregate must be tried if this one fails again. See FlowControl.
   [[nodiscard]] unsigned follower_probe_scale(const Event& event, const RetryPolicy& retry) const;
+  /// Returns 0 unless that holds for whichever retry comes next.
+  [[nodiscard]] unsigned due_follower_probe_scale(Timestamp now);
   void note_follower_probe(const Event& event, Timestamp now);
   /// A later event of its aggregate has arrived at the flow control's `time`, and so has shown this one to be bad.
   void note_bad_event(const Event& event, Timestamp time);

@@ -153,6 +153,15 @@ bool DestinationFlow::doubts_oldest_events(Timestamp now) const {
          std::any_of(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end(), doubts);
 }
 
+unsigned DestinationFlow::due_follower_probe_scale(Timestamp now, const FlowSettings& settings) const {
+  if (whole_destination_.retry_limit(now, settings_for_whole_destination(settings)) == 0) return 0;
+  unsigned scale = whole_destination_.due_follower_probe_scale();
+  for (const auto* const one : unhealthy_endpoints_)
+    if (const FlowControl& flow = one->second.flow; flow.retry_limit(now, settings) != 0)
+      scale = std::max(scale, flow.due_follower_probe_scale());
+  return scale;
+}
+
 bool DestinationFlow::has_round_of_retries(Timestamp now, const FlowSettings& settings) const {
   const auto has_round = [&](const auto* one) {
     return one->second.flow.retry_limit(now, settings) == flow_constants::kRetriesAfterEachPause;
@@ -218,9 +227,9 @@ std::shared_ptr<const RetryLimits> DestinationFlow::retry_limits_for_claim(const
   RetryLimits limits{whole_destination_.retry_limit(now, settings_for_whole_destination(settings)), endpoint_fields_};
   if (has_any_delivery_failed_ && use.slots != kUnlimited)
     limits.all = std::min(limits.all, whole_destination_.take_retry_allowance(use.slots, use.retry_count));
-  // Further retries would take the room of the followers. This does not limit those that a route has just given back,
-  // which are pending again, so the oldest of them gets its followers first.
-  if (use.needs_followers && has_round_of_retries(now, settings)) limits.all = std::min<std::size_t>(limits.all, 1);
+  // A claim is filled in the order of ids. Of several retries, the oldest would get all the followers each time, even
+  // if its aggregate has only bad events.
+  if (use.needs_followers) limits.all = std::min<std::size_t>(limits.all, 1);
   for (const auto* const one : unhealthy_endpoints_)
     if (const std::size_t most = one->second.flow.retry_limit(now, settings); most != kUnlimited)
       limits.most.emplace(one->first, most);

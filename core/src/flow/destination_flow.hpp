@@ -67,6 +67,8 @@ class DestinationFlow {
   [[nodiscard]] bool doubts_oldest_events(Timestamp now) const;
   /// Returns whether retries go only in rounds there, and one may go now.
   [[nodiscard]] bool has_round_of_retries(Timestamp now, const FlowSettings& settings) const;
+  /// Returns the largest FlowControl::due_follower_probe_scale() among those whose retries may go now.
+  [[nodiscard]] unsigned due_follower_probe_scale(Timestamp now, const FlowSettings& settings) const;
   /// Returns when a claim is next worth making: a pause ends, retries may go, or a condition `down` expires.
   [[nodiscard]] std::optional<Timestamp> next_useful_claim_time(Timestamp now, const FlowSettings& settings) const;
 

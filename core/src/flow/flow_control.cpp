@@ -89,9 +89,13 @@ unsigned FlowControl::follower_probe_scale(const Event& event, const FlowSetting
     if (const auto turns =
             settings.retry_policy->total_delay(event.retry_count) / (kFailurePeriod * kPeriodsPerFollowerProbe))
       return static_cast<unsigned>(std::min<std::int64_t>(kProbeScaleWithoutOutage * turns, kLargestProbeScale));
-  // Nothing has arrived for ten minutes, which may well be an outage. The scales are 1, 2, 1, 4, 1, 2, 1, 8 and so on.
-  // So most probes are short, and yet one of them gets past a long series of bad events.
-  if (!is_follower_probe_due()) return 0;
+  return due_follower_probe_scale();
+}
+
+// Nothing has arrived for ten minutes, which may well be an outage. The scales are 1, 2, 1, 4, 1, 2, 1, 8 and so on. So
+// most probes are short, and yet one of them gets past a long series of bad events.
+unsigned FlowControl::due_follower_probe_scale() const noexcept {
+  if (is_probing() || !is_follower_probe_due()) return 0;
   return std::min(1U << std::countr_zero(run_.shared->periods / kPeriodsPerFollowerProbe), kLargestProbeScale);
 }
 

@@ -128,6 +128,8 @@ class FlowControl {
   [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const noexcept;
   /// Returns 0 unless followers must be tried if this retry fails. A higher scale allows more of them, and more time.
   [[nodiscard]] unsigned follower_probe_scale(const Event& event, const FlowSettings& settings) const;
+  /// Returns the scale that holds for any retry because nothing has arrived for long, or 0.
+  [[nodiscard]] unsigned due_follower_probe_scale() const noexcept;
 
   // What happens.
 

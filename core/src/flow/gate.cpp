@@ -102,7 +102,7 @@ Gate::Pass Gate::admit(std::size_t most, const WindowOccupancy& use, Timestamp n
     pass.endpoints_ = shared.type_filter->limits_for_claim(pass.endpoints_.get(), time - clock_offset_);
   pass.retries_ = shared.flow.retry_limits_for_claim(use, time, settings);
   pass.doubts_oldest_ = shared.flow.doubts_oldest_events(time);
-  pass.has_probes_ = shared.flow.has_round_of_retries(time, settings);
+  pass.has_probes_ = use.needs_followers || shared.flow.has_round_of_retries(time, settings);
   pass.gate_ = this;
   pass.was_alone_ = open_pass_count_++ == 0;
   pass.number_ = shared.stamp(time).sequence_number;
@@ -156,6 +156,11 @@ bool Gate::isolate(Pass& pass, Timestamp now) {
   shared.exclusive_pass_number = pass.number_;
   shared.exclusive_pass_until = time + kMaxProbeDuration;
   return true;
+}
+
+unsigned Gate::due_follower_probe_scale(Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->flow.due_follower_probe_scale(to_flow_time(now), shared_->settings(clock_offset_));
 }
 
 // Each of these three concerns both the event's endpoint and the whole destination, since a failure may name either.

@@ -38,6 +38,11 @@ Duration delivery_budget_of(const Route& route, Duration left) {
   return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
 }
 
+/// Returns the size of a claim for a retry and the followers that a probe of this scale may try, or 0 for no probe.
+std::size_t follower_probe_size(unsigned scale) {
+  return scale == 0 ? 0 : 1 + scale * flow_constants::kFollowersPerProbeScale;
+}
+
 /// Sorts a claim so that the aggregate that began last comes first. Each keeps its own order.
 void put_newest_first(std::vector<Event>& events) {
   std::unordered_map<std::uint64_t, std::size_t> places;
@@ -171,6 +176,10 @@ Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
       WindowOccupancy::EndpointOccupancy& held = use.endpoints[Endpoint::of(known.endpoint_fields, event)];
       held = {held.event_count + 1, std::max(held.longest_in_flight, age)};
     });
+  // When nothing has arrived for long, the store draws the retry that is to bring its followers. Retries that add() has
+  // given back would all come again, since they are pending.
+  if (follower_probe_size_ == 0 && probes_followers())
+    follower_probe_size_ = follower_probe_size(route_.gate->due_follower_probe_scale(now));
   use.needs_followers = follower_probe_size_ > 0 && free.events > 0;
   const std::size_t wanted = use.needs_followers ? std::max(free.events, follower_probe_size_) : free.events;
   Gate::Pass pass = route_.gate->admit(std::min(most, wanted), use, now);
@@ -212,16 +221,17 @@ bool Lane::add(std::vector<Event> events, std::size_t claimed, Gate::Pass pass, 
   route_.gate->rest_after(pass, events, now);
   if (events.empty()) return false;
   if (owed_to_oldest_ > 0 && sender_ == &transport_sender_) put_newest_first(events);
-  // Only a claim shows which retry comes, so one that needs its followers goes back, and the next claim brings both.
+  // A retry that needs its followers for a reason of its own goes back, and the next claim brings both.
   std::vector<ProbeRole> roles = probe_roles_of(events);
-  if (std::exchange(follower_probe_size_, 0) == 0 && !roles.empty()) {
-    const unsigned scale = std::ranges::max(roles, {}, &ProbeRole::scale).scale;
-    follower_probe_size_ = 1 + scale * flow_constants::kFollowersPerProbeScale;
+  const bool is_follower_probe = std::exchange(follower_probe_size_, 0) != 0;
+  if (!is_follower_probe && !roles.empty()) {
+    follower_probe_size_ = follower_probe_size(std::ranges::max(roles, {}, &ProbeRole::scale).scale);
     for (const Event& event : events) done.release(event);
     return false;
   }
-  for (std::size_t at = 0; at < roles.size(); ++at)
-    if (roles[at].scale != 0) route_.gate->note_follower_probe(events[at], now);
+  if (is_follower_probe)
+    for (const Event& event : events)
+      if (is_retry(event)) route_.gate->note_follower_probe(event, now);
   if (options_.debug) options_.debug(route_.name + " is given " + counted(events.size(), "event"));
   // The budget runs from the claim, as the lease does, so it is shorter for a route that has had to wait.
   const Duration left =
