@@ -43,9 +43,10 @@ TEST_CASE_METHOD(OwnStore, "a store of one's own keeps order and has many attemp
   (void)change_rules(*store, {{"preset", GENERATE("", "production")}});
   std::string arrived;
   std::string warnings;
-  HandlerRelay relay(own, {.log = [&](LogLevel level, std::string_view line) {
-                       if (level == LogLevel::warning && line.find("write-once") != line.npos) warnings += line;
-                     }});
+  // Under `skip`, an event that fails for an hour would rightly be passed.
+  HandlerRelay relay(own, {.dead_head = DeadHead::block, .log = [&](LogLevel level, std::string_view line) {
+                             if (level == LogLevel::warning && line.find("write-once") != line.npos) warnings += line;
+                           }});
   relay.on("*", [&](const Event& event) {
     if (event.event_no == "paid" && event.version <= 8) throw std::runtime_error("the ledger is locked");
     arrived += event.event_no + " ";
