@@ -128,6 +128,22 @@ TEST_CASE_METHOD(LoneSensor, "the backlogs of aggregates with only bad events do
   CHECK(uplink().taken == good);
 }
 
+TEST_CASE_METHOD(LoneSensor, "a relay that runs from a timer finds followers behind many blocked events",
+                 "[built-in][large]") {
+  begin();
+  std::vector<NewEvent> blocked;
+  for (int at = 0; at < 3000; ++at) blocked.push_back(make_event("bad-always" + std::to_string(at), "broken"));
+  (void)store->append(blocked);
+  (void)read("bad", 1);
+  const Numbers good = read("good", 3);
+  for (int runs = 0; runs < 100 && uplink().taken.empty(); ++runs) {
+    run_for(0s);
+    stop();
+    wait(15min);
+  }
+  CHECK(uplink().taken == good);
+}
+
 TEST_CASE_METHOD(LoneSensor, "followers that fail in an outage stay as they were, and arrive in order after it",
                  "[built-in][local]") {
   if (GENERATE(false, true)) fail_without_answer();

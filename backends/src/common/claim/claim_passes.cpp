@@ -84,6 +84,7 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
     claim_by_due_time(Source::scheduled, std::min(shares.scheduled, left()));
   }
   budget_.begin_new();
+  if (request.needs_followers) claim_followers();
   if (takes_new_ && request.newest_first) claim_newest();
   // take_new() returns false if no further rows may be locked after the new events.
   if (!takes_new_ || take_new()) fill_unused_share(0);
@@ -127,6 +128,14 @@ std::size_t ClaimPasses::claim_probes(std::size_t most) {
       (void)walk_timed(Source::retries, {due[at].time, id_before(ids[at])}, 1);
   quota_.ask_for_retries(false);
   return result_.events.size() - before;
+}
+
+// A walk would not get to them behind many blocked events, and the cursor may have passed them while they were blocked.
+void ClaimPasses::claim_followers() {
+  for (std::size_t at = 0, heads = result_.events.size(); at < heads && left() > 0; ++at) {
+    const std::int64_t id = result_.events[at].id;
+    (void)follow({&id, 1}, kNoEnd, left());
+  }
 }
 
 // The cursor does not learn of these walks, and the passes that follow fill the rest of the claim as usual.

@@ -119,6 +119,8 @@ class ClaimPasses : protected NewEventCursor::RowScanner {
   void claim_by_due_time(Source source, std::size_t most);
   /// Implements ClaimRequest::probe_seed. Returns how much of the room `most` it has used.
   std::size_t claim_probes(std::size_t most);
+  /// Implements ClaimRequest::needs_followers for the events that the claim has so far.
+  void claim_followers();
   /// Implements ClaimRequest::newest_first.
   void claim_newest();
   /// Continues with the aggregates whose costly heads were settled. Returns how much of the room `most` it has used.
