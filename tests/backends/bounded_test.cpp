@@ -202,6 +202,30 @@ TEST_CASE("max_events: the deliveries of a dropped event go with it") {
   CHECK(std::tuple(stats.waiting, stats.lost, store->stats({}).dropped) == std::tuple(10U, 15U, 15U));
 }
 
+TEST_CASE("max_events: no other relay sends the followers of an event that was dropped on its way") {
+  StoreFile file;
+  file.options.max_events = 2;
+  file.options.on_full = OnFull::drop_oldest;
+  const auto store = file.create();
+  const auto other_store = file.open();
+  Subscription ordered = subscription_named("a");
+  ordered.order = Ordering::aggregate;
+  REQUIRE(Subscriptions(*store).add(ordered));
+  Subscribers subscribers;
+  append(*store, make_event("first", "sensor"));
+  const auto slow = subscribers.relay(*store, "slow");
+  const SubscriptionRelay::Step begun = slow->step(1);
+  REQUIRE(begun.deliveries.size() == 1);
+  for (const char* number : {"second", "third"}) append(*store, make_event(number, "sensor"));
+  REQUIRE(store->stats({}).dropped == 1);
+  const auto other = subscribers.relay(*other_store, "other");
+  subscribers.drain(*other);
+  begun.deliveries.front()();
+  (void)slow->finish();
+  subscribers.drain(*other);
+  CHECK(subscribers["a"].taken == Numbers{"first", "second", "third"});
+}
+
 TEST_CASE_METHOD(Bounded, "max_bytes: a large event that makes the room takes no small ones with it") {
   const auto store = open(OnFull::drop_oldest);
   NewEvent large = make_event("large");

@@ -23,7 +23,9 @@ constexpr std::size_t kMaxFollowersSkipped = 10 * kNewFollowersReadPerClaim;
 
 void InFlightDeliveries::add(Id event, std::optional<Id> aggregate) {
   in_flight_events_.insert(event);
-  if (aggregate && ordering_ == Ordering::aggregate) in_flight_aggregates_.insert(*aggregate);
+  if (ordering_ != Ordering::aggregate) return;
+  if (aggregate) in_flight_aggregates_.insert(*aggregate);
+  may_any_be_follower_ = may_any_be_follower_ || !aggregate;
 }
 
 std::size_t InFlightDeliveries::followers_to_skip() const {
@@ -41,6 +43,7 @@ std::size_t InFlightDeliveries::rows_to_read_for(std::size_t most) const {
 // in `followers_to_hold`, so that the claim moves them out of the queue.
 InFlightDeliveries::QueueFront InFlightDeliveries::claimable_front(Tables& tables, std::vector<Tables::Queued> rows,
                                                                    std::size_t most) {
+  if (may_any_be_follower_) return {{}, false, std::nullopt};
   const std::size_t followers = followers_to_skip();
   const std::size_t asked = rows_to_read_for(most);
   QueueFront front{std::move(rows), false, std::nullopt};
@@ -83,6 +86,7 @@ void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables
 
 std::vector<HeldDelivery> InFlightDeliveries::read_due_deliveries(Tables& tables, Id subscription, Timestamp until,
                                                                   std::size_t most) const {
+  if (may_any_be_follower_) return {};
   const auto is_busy = [&](const HeldDelivery& row) {
     return in_flight_events_.contains(row.event) || in_flight_aggregates_.contains(row.aggregate);
   };

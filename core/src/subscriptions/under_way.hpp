@@ -31,7 +31,8 @@ class InFlightDeliveries {
   };
 
   InFlightDeliveries(Ordering ordering, AggregateByEventId& known) : ordering_(ordering), known_aggregates_(known) {}
-  /// Adds a delivery that is in flight. Pass no aggregate if its event is gone.
+  /// Adds a delivery that is in flight. Pass no aggregate if its event is gone, as when a full store has dropped it.
+  /// With ordering, all deliveries then wait for its end, since any of them may follow it.
   void add(Id event, std::optional<Id> aggregate);
 
   /// Returns how many rows of the queue must be read to find `most` deliveries that can go.
@@ -51,6 +52,7 @@ class InFlightDeliveries {
   Ordering ordering_;
   std::unordered_set<Id> in_flight_events_;
   std::unordered_set<Id> in_flight_aggregates_;  ///< It is empty without ordering.
+  bool may_any_be_follower_{false};
   AggregateByEventId& known_aggregates_;
 };
 
