@@ -106,11 +106,11 @@ class Relay(DaemonTest):
         self.end()
 
     def test_orphans_are_reaped_and_no_exit_status_is_lost(self):
-        self.program("forks", "true & echo $! >> orphans; exec false")
+        self.program("forks", "true & echo $! >> orphans; echo $WAYBILL_EVENT_NO >> tried; exec false")
         for first, disposition in ((0, "SIG_DFL"), (10, "SIG_IGN")):
             self.world.put([event(number, number) for number in range(first, first + 10)])
             self.start("relay", 'to = "exec:./forks"\nbatch = 1\nworkers = 2', under=(*AS_INIT, disposition))
-            eventually(lambda first=first: len(self.read("orphans").split()) == first + 10)
+            eventually(lambda first=first: len(set(self.read("tried").split())) == first + 10)
             eventually(lambda: not any(Path("/proc", pid).exists() for pid in self.read("orphans").split()))
             self.end()
         self.assertEqual(self.world.stats()["by_status"]["failed"], 20)
