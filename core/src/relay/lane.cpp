@@ -176,8 +176,8 @@ Gate::Pass Lane::admit(ClaimRequest& request, std::size_t most, Timestamp now) {
       WindowOccupancy::EndpointOccupancy& held = use.endpoints[Endpoint::of(known.endpoint_fields, event)];
       held = {held.event_count + 1, std::max(held.longest_in_flight, age)};
     });
-  // When nothing has arrived for long, the store draws the retry that is to bring its followers. Retries that add() has
-  // given back would all come again, since they are pending.
+  // A probe that is due for any retry begins here, so that the store draws one. If it began in add(), the retries given
+  // back there would be pending, escape the limit of one retry, and leave the followers' room to the oldest of them.
   if (follower_probe_size_ == 0 && probes_followers())
     follower_probe_size_ = follower_probe_size(route_.gate->due_follower_probe_scale(now));
   use.needs_followers = follower_probe_size_ > 0 && free.events > 0;
