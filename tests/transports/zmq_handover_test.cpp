@@ -66,10 +66,12 @@ TEST_CASE("of two subscribers with one name the newer gets all events, and the o
     int number = 0;
     const auto deliver_one = [&] { (void)bed.deliver({sample_event("N" + std::to_string(++number), "1")}); };
     REQUIRE(eventually([&] { return deliver_one(), !newer.numbers().empty(); }));
-    const std::size_t before = older.numbers().size();
+    // The event that was on its way at the change goes to both, and the older may take it at any later time.
+    const int at_change = number;
     for (const auto end = std::chrono::steady_clock::now() + 1500ms; std::chrono::steady_clock::now() < end;)
       deliver_one();  // Each of the two says hello once a second.
-    CHECK(older.numbers().size() == before);
+    const std::string last = older.numbers().back();
+    CHECK((last == "hello" || std::stoi(last.substr(1)) <= at_change));
   }
   CHECK(kinds(bed.deliver({sample_event("last", "1")})) == std::vector{kDelivered});
   CHECK(older.numbers().back() == "last");
