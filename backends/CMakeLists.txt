@@ -74,9 +74,9 @@ endif()
 
 if(WAYBILL_WITH_POSTGRES)
   find_package(PkgConfig REQUIRED)
-  pkg_check_modules(WAYBILL_POSTGRES REQUIRED IMPORTED_TARGET libpq>=14)
+  pkg_check_modules(WAYBILL_POSTGRES REQUIRED IMPORTED_TARGET libpq>=14 openssl)
   waybill_sources_in(waybill_backends src/postgres postgres_access postgres_backup postgres_claim postgres_connection
-    postgres_diagnose postgres_dialect postgres_errors postgres_floors postgres_options postgres_outbox
+    postgres_diagnose postgres_dialect postgres_errors postgres_floors postgres_login postgres_options postgres_outbox
     postgres_pipeline postgres_schema postgres_sequences postgres_shape postgres_statement postgres_store postgres_tls)
   target_compile_definitions(waybill_backends PRIVATE WAYBILL_WITH_POSTGRES=1)
   # PUBLIC: a program that uses postgres_outbox.hpp opens the connection itself.
@@ -144,8 +144,9 @@ if(WAYBILL_WITH_MYSQL)
   waybill_feature_sources(waybill_backends mysql_login src/mysql/mysql_certificate.cpp src/mysql/mysql_login.cpp)
 endif()
 if(WAYBILL_WITH_RECONCILE)
-  waybill_feature_sources(waybill_backends reconcile src/reconcile/event_walk.cpp src/reconcile/inbox_arrivals.cpp)
-  if(WAYBILL_LINK_BY_COMPONENT)  # Every store calls the first, and the second calls every store.
+  waybill_feature_sources(waybill_backends reconcile src/reconcile/erasure.cpp src/reconcile/event_walk.cpp
+    src/reconcile/inbox_arrivals.cpp)
+  if(WAYBILL_LINK_BY_COMPONENT)  # Every store calls the first two, and the last calls every store.
     set_target_properties(waybill_backends_reconcile PROPERTIES UNITY_BUILD OFF)
   endif()
 endif()

@@ -13,10 +13,12 @@
 #include "common/text_lists.hpp"
 #include "common/times/time_zone.hpp"
 #include "postgres/postgres_access.hpp"
+#include "postgres/postgres_login.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_tls.hpp"
 #include "remote/remote_password.hpp"
 #include "remote/remote_writer.hpp"
+#include "waybill/detail/child_process.hpp"
 #include "waybill/detail/lease.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill_sql_postgres.hpp"
@@ -48,46 +50,25 @@ class PostgresBatchWriter final : public remote::BatchWriter {
 
 }  // namespace
 
-// In libpq's list of keys, the connection string (`dbname`) overrides the keys before it, which are also left out where
-// libpq's environment variables are set. The keys after it override the string, unless their values are empty.
 PGconn* connect_to(const PostgresOptions& options) {
-  const auto unless_set = [](const char* variable, const char* value) {
-    return std::getenv(variable) == nullptr ? value : nullptr;
-  };
-  const auto settings = effective_settings(options.connection);
+  auto settings = effective_settings(options.connection);
   const TlsOverrides tls = tls_overrides(settings);
-  const int seconds = detail::parse_number<int>(settings.at("connect_timeout")).value_or(0);
+  const int seconds = detail::parse_number<int>(settings["connect_timeout"]).value_or(5);
   const std::string password =
       remote::fetch_current_password(options, "", std::chrono::seconds{seconds > 0 ? seconds : 5});
-  const std::array<const char*, 9> keys{"fallback_application_name",
-                                        "connect_timeout",
-                                        "target_session_attrs",
-                                        "dbname",
-                                        "client_encoding",
-                                        "password",
-                                        "sslmode",
-                                        "sslrootcert",
-                                        nullptr};
-  const std::array<const char*, 9> values{
-      "waybill",
-      unless_set("PGCONNECT_TIMEOUT", "5"),
-      unless_set("PGTARGETSESSIONATTRS", options.mode == OpenMode::read_only ? "any" : "read-write"),
-      options.connection.c_str(),
-      "UTF8",
-      password.c_str(),
-      tls.sslmode.c_str(),
-      tls.sslrootcert.c_str(),
-      nullptr};
-  StepDetector steps;
-  const auto read_clock = [&] { return steps.read(SystemClock{}.now(), steady_time()); };
-  (void)read_clock();
-  steps.accept();
-  PGconn* connection = PQconnectdbParams(keys.data(), values.data(), 1);
-  // libpq measures connect_timeout by the wall clock, so a step forward ends the wait for a server that is well.
-  if (PQstatus(connection) != CONNECTION_OK && read_clock().has_stepped_forward()) {
-    PQfinish(connection);
-    connection = PQconnectdbParams(keys.data(), values.data(), 1);
-  }
+  if (password.empty()) detail::withhold_from_programs("PGPASSWORD");
+  const bool knows_server = (tls.sslmode.empty() ? settings["sslmode"] : tls.sslmode).starts_with("verify");
+  Login login{.connection = options.connection,
+              .defaults = {{"fallback_application_name", "waybill"}},
+              .overrides = {{"client_encoding", "UTF8"},
+                            {"password", password},
+                            {"sslmode", tls.sslmode},
+                            {"sslrootcert", tls.sslrootcert}},
+              .timeout = std::chrono::seconds{std::max(seconds, 0)},
+              .allows_cleartext = options.cleartext || knows_server};
+  if (std::getenv("PGTARGETSESSIONATTRS") == nullptr)
+    login.defaults["target_session_attrs"] = options.mode == OpenMode::read_only ? "any" : "read-write";
+  PGconn* connection = log_in(std::move(login));
   // An SQL_ASCII database stores any bytes. With the client encoding UTF8, it would fail each query that meets one row
   // which is not valid UTF-8.
   if (const char* encoding = PQparameterStatus(connection, "server_encoding");

@@ -13,12 +13,17 @@
 namespace waybill {
 namespace {
 
-constexpr std::array<OptionSpec, 13> kOwnOptions{{
+constexpr std::array<OptionSpec, 14> kOwnOptions{{
     backends::kPresetOption,
     {"schema", OptionType::text, "", "schema of the tables; by default the role's search_path decides"},
     {"password_file", OptionType::text, "",
      "file whose first line is the password; without it, PGPASSWORD or .pgpass is read"},
     detail::kPasswordCommandOption,
+    {"cleartext", OptionType::choice, "auto",
+     "whether the server may ask for the password itself, as for IAM, PAM and LDAP. auto: only with "
+     "sslmode=verify-full "
+     "or verify-ca, or a socket",
+     "auto|yes"},
     {"timeout", OptionType::duration, "30s", "how long to wait for the answer to a statement", "1s..1h"},
     backends::kTableOption,
     backends::kLayoutOption,
@@ -90,6 +95,7 @@ PostgresOptions postgres_options(const Url& url, const OpenContext& context) {
   options.timeout = given.duration("timeout");
   options.password_file = given.text("password_file");
   options.password_command = given.text("password_command");
+  options.cleartext = given.text("cleartext") == "yes";
   options.convert = given.boolean("convert");
   backends::read_shared_options(url, given, context, options);
   return options;

@@ -1,5 +1,7 @@
 // Parses a broker's URL into Settings, and defines the options that all brokers share: format, timeouts, login and TLS.
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <array>
 #include <map>
@@ -46,7 +48,9 @@ constexpr std::array<OptionSpec, 4> kConnectionOptions{{
     detail::kPasswordCommandOption,
 }};
 constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
-    {"tls", OptionType::boolean, "no", "use TLS; the schemes amqps:, mqtts: and rediss: always use TLS"},
+    {"tls", OptionType::boolean, "no",
+     "use TLS; the schemes amqps:, mqtts: and rediss: always use TLS. A password leaves the machine without it only if "
+     "the URL says tls=no"},
     {"ca_file", OptionType::text, "", "PEM file of the authorities to trust instead of the system's"},
     {"client_cert_file", OptionType::text, "", "PEM file of the certificate for mutual TLS"},
     {"client_key_file", OptionType::text, "", "PEM file of the client certificate's private key"},
@@ -80,6 +84,25 @@ std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
     hosts.push_back({one.host, one.port.value_or(port)});
   }
   return hosts;
+}
+
+bool is_loopback(const Host& host) {
+  in_addr address{};
+  if (::inet_pton(AF_INET, host.name.c_str(), &address) == 1) return ntohl(address.s_addr) >> 24U == IN_LOOPBACKNET;
+  return host.name == "localhost" || host.name == "::1";
+}
+
+/// A broker without the option `tls` only signs with its secret, and so does SCRAM.
+void require_protected_password(const Broker& broker, const Url& url, const Settings& settings) {
+  if (broker.tls_port == 0 || settings.tls.on || settings.options.given("tls")) return;
+  const std::string* sasl = url.option("sasl");
+  const std::string mechanism = sasl == nullptr ? "" : settings.options.text("sasl");
+  const bool is_token = !settings.user.empty() && (url.scheme == "nats" || url.scheme == "redis");
+  const bool sends_secret = !settings.password.empty() || settings.options.given("password_command") || is_token ||
+                            mechanism == "oauthbearer";
+  if (sends_secret && !mechanism.starts_with("scram") && !std::ranges::all_of(settings.hosts, is_loopback))
+    throw ConfigError("'" + url.redacted() +
+                      "' would send its password over the network in clear text; add tls=yes, or tls=no to allow that");
 }
 
 /// A broker's check asks only whether there is a password, so a command need not run for it.
@@ -134,6 +157,7 @@ Settings settings_of(const Broker& broker, Role role, const Url& url) {
   settings.in_flight = static_cast<std::size_t>(given.integer("in_flight"));
   if (const auto check = sends ? broker.producer.check : broker.consumer.check)
     check(with_placeholder_password(settings));
+  require_protected_password(broker, url, settings);
   return settings;
 }
 

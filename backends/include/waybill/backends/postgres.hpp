@@ -43,6 +43,8 @@ struct PostgresOptions {
   /// A program and its arguments, divided by blanks, which prints the password for each new connection. It replaces the
   /// other passwords, and must end within connect_timeout.
   std::string password_command{};
+  /// Any server may ask for the password itself. Otherwise only a verified one may, or one on a Unix socket.
+  bool cleartext{false};
 };
 
 /// Throws StorageError `schema` (no database, no tables, or those of another version), `denied` or `unavailable`.
