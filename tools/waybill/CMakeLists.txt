@@ -95,6 +95,7 @@ if(WAYBILL_WITH_SERVE)
 endif()
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_sources(waybill_command PRIVATE
+    subscriptions/address.cpp
     subscriptions/fields.cpp
     subscriptions/listing.cpp
     subscriptions/manager.cpp

@@ -15,10 +15,12 @@ namespace waybill {
 
 /// Matches a JSON member against a glob, as in `payload.customer.tier=gold` or `headers.tenant=eu-*`. A string is
 /// matched by its characters and any other value by its JSON text. In an array, one matching element is enough.
+/// With `exact:` in front, as in `exact:headers.tenant=a*`, no character is a wildcard.
 struct MemberMatch {
   bool in_headers{false};
   std::vector<std::string> path{};
   std::string glob{};
+  bool is_exact{false};
 
   /// Parses the form above. Throws ConfigError for any other text.
   [[nodiscard]] static MemberMatch parse(std::string_view text);

@@ -33,7 +33,9 @@ std::vector<std::string> EventJsonFields::field_values(const MemberMatch& member
 
 bool EventJsonFields::meets(const MemberMatch& condition) {
   const std::vector<std::string> texts = field_values(condition);
-  return std::any_of(texts.begin(), texts.end(), [&](const auto& text) { return glob_match(condition.glob, text); });
+  return std::any_of(texts.begin(), texts.end(), [&](const auto& text) {
+    return condition.is_exact ? text == condition.glob : glob_match(condition.glob, text);
+  });
 }
 
 bool EventJsonFields::meets_all(const std::vector<MemberMatch>& conditions) {
@@ -50,7 +52,7 @@ void FilterIndex::rebuild(const std::vector<SubscriptionDefinition>& definitions
   for (std::size_t at = 0; at < definitions.size(); ++at) {
     const MemberMatch* rarest = nullptr;
     for (const MemberMatch& condition : definitions[at].subscription.wants.members)
-      if (condition.glob.find_first_of("*?") == std::string::npos &&
+      if ((condition.is_exact || condition.glob.find_first_of("*?") == std::string::npos) &&
           (rarest == nullptr || uses[condition.to_string()] < uses[rarest->to_string()]))
         rarest = &condition;
     if (rarest == nullptr) {

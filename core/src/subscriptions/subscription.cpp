@@ -36,11 +36,16 @@ void require_text(std::string_view field, std::string_view text, std::size_t lon
   require_field(utf8_length(text).has_value(), field, "not UTF-8");
 }
 
+/// A relay that does not know this prefix pauses the subscription. It would take `==` for a value that begins with `=`.
+constexpr std::string_view kExactPrefix = "exact:";
+
 }  // namespace
 
 MemberMatch MemberMatch::parse(std::string_view text) {
   const std::size_t equals = text.find('=');
-  const std::vector<std::string_view> path = detail::split_at('.', text.substr(0, equals));
+  const bool is_exact = text.starts_with(kExactPrefix);
+  const std::vector<std::string_view> path =
+      detail::split_at('.', text.substr(0, equals).substr(is_exact ? kExactPrefix.size() : 0));
   const std::string_view root = path.front();
   MemberMatch match{root == "headers", {path.begin() + 1, path.end()}};
   if (equals == std::string_view::npos || (root != "payload" && root != "headers") || match.path.empty() ||
@@ -48,11 +53,12 @@ MemberMatch MemberMatch::parse(std::string_view text) {
     throw ConfigError("'" + utf8::for_message(text) +
                       "' is not a condition; write it like payload.customer.tier=gold or headers.tenant=eu-*");
   match.glob = text.substr(equals + 1);
+  match.is_exact = is_exact;
   return match;
 }
 
 std::string MemberMatch::to_string() const {
-  std::string text = in_headers ? "headers" : "payload";
+  std::string text = std::string{is_exact ? kExactPrefix : ""} + (in_headers ? "headers" : "payload");
   for (const std::string& key : path) text.append(".").append(key);
   return text + "=" + glob;
 }

@@ -8,6 +8,7 @@
 #include "api.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
+#include "subscriptions/address.hpp"
 #include "subscriptions/fields.hpp"
 #include "subscriptions/listing.hpp"
 #include "subscriptions/manager.hpp"
@@ -51,7 +52,7 @@ SubscriptionManager::Secret extract_secret(nlohmann::json& body) {
 template <class Work>
 auto with_manager(const Context& context, const Work& work) {
   return context.stores.use([&](IEventRepository& store) {
-    SubscriptionManager manager{store, context.transports, &context.destinations};
+    SubscriptionManager manager{store, context.transports, &context.destinations, true};
     return work(manager);
   });
 }
@@ -90,8 +91,11 @@ StoreCounts current_subscription_counts(const Context& context) {
 /// Returns a subscription's JSON. It has counts only if the count at the time `counted` has included the subscription.
 nlohmann::ordered_json subscription_list_entry(const SubscriptionStats& one, Timestamp counted, const Caller& caller) {
   const bool is_counted = counted != Timestamp{} && counted >= one.created;
-  return subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counted : SystemClock{}.now(),
-                           caller.may(Role::manage));
+  nlohmann::ordered_json entry =
+      subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counted : SystemClock{}.now(),
+                        caller.may(Role::manage));
+  split_off_options(entry);
+  return entry;
 }
 
 HttpResponse list_subscriptions(const Context& context, const Call& call) {
@@ -132,6 +136,7 @@ HttpResponse answer_saved(const Context& context, const Call& call, std::string_
   line.update(audited);
   context.audit.tell({call.caller.name, operation, json_text(line), saved.changed ? 1U : 0U});
   nlohmann::ordered_json answer = subscription_json(saved.subscription, nullptr, SystemClock{}.now(), true);
+  split_off_options(answer);
   answer["changed"] = saved.changed;
   if (!saved.generated_secret.empty()) answer["secret"] = saved.generated_secret;
   return object_response(answer);
@@ -142,7 +147,8 @@ HttpResponse answer_saved(const Context& context, const Call& call, std::string_
 nlohmann::ordered_json audited_fields(const nlohmann::json& body, const SubscriptionManager::Secret& secret,
                                       const Subscription& subscription) {
   auto audited = nlohmann::ordered_json::object();
-  const nlohmann::ordered_json fields = subscription_fields(subscription, false);
+  nlohmann::ordered_json fields = subscription_fields(subscription, false);
+  split_off_options(fields);
   for (const auto& [key, value] : fields.items())
     if (key != "name" && body.contains(key)) audited[key] = value;
   if (body.contains("from")) audited["from"] = body["from"];

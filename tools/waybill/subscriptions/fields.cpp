@@ -21,6 +21,7 @@
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
+#include "waybill/redaction.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -83,6 +84,13 @@ void require_format_is_kept(const InputJson& fields, const Subscription& before)
   };
   if (*text != before.to && (has_payload_format(before.to) || std::ranges::any_of(kPayloadFormatOptions, is_given)))
     throw ConfigError("to: a URL can't change what this subscription is sent; use the keys fields and template");
+}
+
+/// Credentials stay with their server. Whoever moves the subscription must learn that, and not from failing requests.
+void require_credentials_are_settled(const InputJson& fields, const Subscription& before, const Subscription& after) {
+  for (const char* key : kHeaderOptions)
+    if (!fields.contains(key) && !url_option(before.to, key).empty() && url_option(after.to, key).empty())
+      throw ConfigError(std::string{key} + ": is not sent to another server; give it again, or unset it");
 }
 
 /// Keeps the options `fields` and `template` of the old URL, so that the new address gets no parts of the payload that
@@ -152,6 +160,7 @@ void set_template(const InputJson& value, Subscription& subscription) {
 }
 
 void set_member_matches(const InputJson& value, Subscription& subscription) {
+  if (value == "") throw ConfigError("is empty; write null or [] if all events are meant");
   subscription.wants.members.clear();
   for (const std::string& one : field_list(value)) subscription.wants.members.push_back(MemberMatch::parse(one));
 }
@@ -270,6 +279,7 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
     if (std::find(keys.begin(), keys.end(), given.key()) == keys.end())
       throw ConfigError(given.key() + ": there is no such key; " + name_advice(given.key(), keys));
   require_format_is_kept(fields, subscription);
+  const Subscription before = subscription;
   for (const SubscriptionField& field : kSubscriptionFields) {
     try {
       if (const auto given = fields.find(field.key); given != fields.end()) set_field(field, *given, subscription);
@@ -277,6 +287,7 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
       std::rethrow_exception(detail::with_message_prefix(std::string{field.key} + ": ", error));
     }
   }
+  require_credentials_are_settled(fields, before, subscription);
 }
 
 Subscription read_subscription(const nlohmann::json& fields) {
@@ -298,24 +309,25 @@ SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestam
   throw ConfigError("from: must be now, start, a time such as 2026-11-30T17:38:00Z, or 2h for two hours ago");
 }
 
-std::string redacted_destination(const Subscription& subscription) {
+std::string redacted_destination(const Subscription& subscription, bool is_for_manager) {
   try {
     Url url = Url::parse(subscription.to);
     for (const auto& options : {kPayloadFormatOptions, kHeaderOptions})
       for (const char* option : options) std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
-    return url.redacted();
+    return is_for_manager ? url_for_managers(url.to_string()) : url.redacted();
   } catch (const ConfigError&) {
     return redact_url(subscription.to);
   }
 }
 
-nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template) {
+nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool is_for_manager) {
   OutputJson fields;
   for (const SubscriptionField& field : kSubscriptionFields) {
     if (field.set == nullptr) fields[field.key] = text_or_null(policy_of(subscription).get(field.key));
     if (field.get != nullptr) fields[field.key] = field.get(subscription);
   }
-  if (!with_template && !fields["template"].is_null()) fields["template"] = "***";
+  fields["to"] = redacted_destination(subscription, is_for_manager);
+  if (!is_for_manager && !fields["template"].is_null()) fields["template"] = "***";
   return fields;
 }
 

@@ -14,7 +14,7 @@ namespace waybill::cli {
 
 /// Sets the fields that the object names, but `from`, and leaves the others; null, "" and [] unset one. A text stands
 /// for a list of one. `fields` and `template` become options of `to`, and stay when only `to` is replaced. So do
-/// `header` and `bearer_token`, but only while scheme, host and port stay the same; in them `***` keeps a value.
+/// `header` and `bearer_token`, in which `***` keeps a value; another scheme, host or port needs them anew.
 /// Throws ConfigError that begins with the key. Checks neither the name nor what `to` says.
 void apply_subscription_fields(const nlohmann::json& fields, Subscription& subscription);
 
@@ -24,11 +24,11 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
 /// Reads `from`, which is now (the default), start, or a time as read_time() takes it. Throws ConfigError.
 [[nodiscard]] SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestamp now);
 
-/// Returns `to` without its secrets, its fields, its template and its headers.
-[[nodiscard]] std::string redacted_destination(const Subscription& subscription);
+/// Returns `to` without its secrets, its fields, its template and its headers. Only a manager sees its path.
+[[nodiscard]] std::string redacted_destination(const Subscription& subscription, bool is_for_manager = false);
 
 /// Returns all but `from`; what is not set is null or []. `to` is redacted_destination(). A template may hold the
-/// receiver's key, so it is `***` unless asked for. The values of headers and the token always are.
-[[nodiscard]] nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template);
+/// receiver's key, so it is `***` except for a manager. The values of headers and the token always are.
+[[nodiscard]] nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool is_for_manager);
 
 }  // namespace waybill::cli

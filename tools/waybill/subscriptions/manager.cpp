@@ -14,6 +14,7 @@
 
 #include "config/arguments.hpp"
 #include "output/text.hpp"
+#include "subscriptions/address.hpp"
 #include "subscriptions/fields.hpp"
 #include "waybill/detail/addresses.hpp"
 #include "waybill/detail/route_commands.hpp"
@@ -91,7 +92,7 @@ void SubscriptionManager::require_allowed_destination(const std::string& to) con
 }
 
 SubscriptionManager::SaveResult SubscriptionManager::add(const nlohmann::json& fields, const Secret& secret) {
-  SaveResult saved{read_subscription(fields)};
+  SaveResult saved{read_subscription(takes_addresses_ ? with_options_in_url(fields, "") : fields)};
   Subscription& subscription = saved.subscription;
   require_allowed_destination(subscription.to);
   require_address_valid_for_store(transports_, store_, subscription.to);
@@ -124,7 +125,7 @@ SubscriptionManager::SaveResult SubscriptionManager::change(const std::string& n
   SaveResult saved = edit(name, [&](Subscription& subscription) {
     require_not_from_config_file(subscription);
     const bool was_webhook = subscription.is_webhook();
-    apply_subscription_fields(fields, subscription);
+    apply_subscription_fields(takes_addresses_ ? with_options_in_url(fields, subscription.to) : fields, subscription);
     require_valid(subscription);
     require_allowed_destination(subscription.to);
     if (fields.contains("to")) require_address_valid_for_store(transports_, store_, subscription.to);

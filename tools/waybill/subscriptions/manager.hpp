@@ -47,8 +47,10 @@ class SubscriptionManager {
   };
 
   /// `allowed` is nullptr if the relays' --allow-destination is not known. The arguments must outlive the manager.
-  SubscriptionManager(IEventRepository& store, const TransportRegistry& transports, const AllowedDestinations* allowed)
-      : store_(store), transports_(transports), allowed_destinations_(allowed) {}
+  /// With `takes_addresses`, the fields have the form of address.hpp.
+  SubscriptionManager(IEventRepository& store, const TransportRegistry& transports, const AllowedDestinations* allowed,
+                      bool takes_addresses = false)
+      : store_(store), transports_(transports), allowed_destinations_(allowed), takes_addresses_(takes_addresses) {}
 
   /// See fields.hpp for the fields.
   SaveResult add(const nlohmann::json& fields, const Secret& secret);
@@ -67,6 +69,7 @@ class SubscriptionManager {
   IEventRepository& store_;
   const TransportRegistry& transports_;
   const AllowedDestinations* allowed_destinations_;
+  bool takes_addresses_;
 };
 
 /// Throws SubscriptionRefusal if a relay's configuration file defines the subscription, since it can't be changed here.

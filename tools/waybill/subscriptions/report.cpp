@@ -133,8 +133,8 @@ std::optional<std::size_t> expire_deliveries(IEventRepository& store) {
 }
 
 nlohmann::ordered_json subscription_json(const Subscription& subscription, const SubscriptionStats* figures,
-                                         Timestamp now, bool with_template) {
-  ReportJson object = subscription_fields(subscription, with_template);
+                                         Timestamp now, bool is_for_manager) {
+  ReportJson object = subscription_fields(subscription, is_for_manager);
   object["configured"] = subscription.configured;
   object["signed"] = !subscription.secret.empty();
   const bool overlaps = !subscription.old_secret.empty() && subscription.old_secret_until > now;

@@ -28,7 +28,7 @@ struct EventDeliveries {
 /// Returns subscription_fields(), whether it is configured, signed and paused, and its statistics if they are given.
 [[nodiscard]] nlohmann::ordered_json subscription_json(const Subscription& subscription,
                                                        const SubscriptionStats* figures, Timestamp now,
-                                                       bool with_template);
+                                                       bool is_for_manager);
 /// Returns the name, pause, statistics and status of each subscription, for `stats`.
 [[nodiscard]] nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const StoreHealth& health);
 /// Gives an event's JSON object the member `deliveries`, if there are any. Its payload stays as it was written.

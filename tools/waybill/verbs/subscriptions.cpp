@@ -263,15 +263,7 @@ int SubscriptionsJob::test() {
 }
 
 int SubscriptionsJob::change() {
-  const nlohmann::json given = fields_from_flags();
-  const nlohmann::ordered_json before = subscription_fields(subscription_named(*store_, options_.name), false);
-  const SaveResult saved = manager_.change(options_.name, given, secret_from_flags());
-  const nlohmann::ordered_json after = subscription_fields(saved.subscription, false);
-  for (const char* key : {"header", "bearer_token"})
-    if (!given.contains(key) && !before[key].empty() && after[key].empty())
-      session_.log()(LogLevel::warning, options_.name + " has another server now, so its --" +
-                                            with_character_replaced(key, '_', '-') +
-                                            " is removed; give it again if that server is to have it");
+  const SaveResult saved = manager_.change(options_.name, fields_from_flags(), secret_from_flags());
   return print_save_result(saved, saved.changed ? "is changed" : "is unchanged");
 }
 

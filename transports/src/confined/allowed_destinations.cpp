@@ -141,10 +141,8 @@ std::string allow_destination_hint(Url place) {
 }  // namespace
 
 AllowedDestinations::AllowedDestinations(std::vector<std::string> globs) : globs_(std::move(globs)) {
-  for (const std::string& glob : globs_) {
+  for (const std::string& glob : globs_)
     parsed_globs_.push_back(parse_destination_glob(glob == "*" ? "https://*:*" : glob));
-    if (glob == "*") parsed_globs_.push_back(parse_destination_glob("http://*:*"));
-  }
 }
 
 std::string AllowedDestinations::refusal(const Url& url) const {

@@ -17,6 +17,7 @@ export const kWants = ["topic", "type", "channel", "aggregate_type", "where"];
 /** @type {Record<string, string>} */
 const kExamples = {
   to: "https://example.com/hook",
+  options: "timeout=5s&mode=batch",
   topic: "order.*, refund.*",
   where: "payload.region=eu-*",
   header: "X-Tenant: {routing_key}",
@@ -34,7 +35,7 @@ const kLong = ["where", "template", "header"];
 const kByLine = ["where", "header"];
 const kCredentials = ["header", "bearer_token"];
 const kRare = ["channel", "aggregate_type", "where", "fields", "template", "retry", "attempts", "rate", "max_age"];
-const kRarest = ["order", "dead_head", "on_dead", "every", "breaker", "pause_after", "deadline"];
+const kRarest = ["order", "dead_head", "on_dead", "every", "breaker", "pause_after", "deadline", "options"];
 
 /**
  * A glob of `where` and a header may hold commas, so each has a line.
@@ -90,8 +91,11 @@ export function editSubscription(old, allowed, done) {
   };
   const fields = (/** @type {string[]} */ keys) => h("div", { class: "fields" }, keys.map(field));
   const save = async () => {
-    // Only edited fields are sent, because the page has the URL without its secrets.
-    const edited = inputs.filter(({ input, first }) => input.value !== first);
+    // Only edited fields are sent, because the page has the URL without its secrets. With `options` beside it, the
+    // server takes any query of a new address as the receiver's.
+    const isEdited = (/** @type {string} */ name) =>
+      inputs.some(({ key, input, first }) => key === name && input.value !== first);
+    const edited = inputs.filter(({ key }) => isEdited(key) || (key === "options" && isEdited("to")));
     const body = Object.fromEntries(edited.map(({ key, input }) => [key, valueOf(key, input.value)]));
     const saved = await (old
       ? ask(`subscriptions/${old.name}`, { method: "PATCH", body })

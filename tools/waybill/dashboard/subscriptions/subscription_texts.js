@@ -37,6 +37,7 @@ export const kSubscriptionTexts = {
   such_as: ["e.g. {text}", "例如 {text}"],
   of_name: ["Name", "名称"],
   of_to: ["Destination URL", "目标 URL"],
+  of_options: ["Options of the HTTP transport", "HTTP 传输选项"],
   of_from: ["Begins", "起点"],
   from_hint: ["now; or start, 2h, a time in UTC", "now；或 start、2h、UTC 时间"],
   of_topic: ["Topics", "主题"],
@@ -48,8 +49,8 @@ export const kSubscriptionTexts = {
   of_template: ["Template", "模板"],
   credentials: ["Authentication and headers", "认证与请求头"],
   credentials_help: [
-    "Values are never shown again; *** keeps one. They are removed when the URL gets another scheme, host or port.",
-    "保存后不再显示其值；*** 表示保持不变。URL 的协议、主机或端口改变时，它们会被移除。",
+    "Values are never shown again; *** keeps one. For another scheme, host or port, enter them again or clear them.",
+    "保存后不再显示其值；*** 表示保持不变。URL 的协议、主机或端口改变时，请重新填写或清空。",
   ],
   of_header: ["Headers, one a line", "请求头，每行一个"],
   of_bearer_token: ["Bearer token", "Bearer 令牌"],
