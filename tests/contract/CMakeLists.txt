@@ -49,6 +49,9 @@ waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohma
   wakeup_test.cpp
   write_once_test.cpp)
 target_include_directories(waybill_contract_tests PRIVATE "${PROJECT_SOURCE_DIR}/core/src")
+if(WAYBILL_WITH_RECONCILE)
+  target_sources(waybill_contract_tests PRIVATE erasure_test.cpp)
+endif()
 
 # Each case is a test for each database. The tag [local] keeps it from the servers, and [once] means that it chooses no
 # store. Cases with [built-in] need subscriptions, write-once, an archive, limits, kept daily counts or a

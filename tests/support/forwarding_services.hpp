@@ -44,7 +44,13 @@ class ForwardingServices : public ForwardingRepository, public detail::StoreServ
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
     return inner_services_.find_all(numbers);
   }
-  void walk(const EventFilter& filter, const EventsVisitor& visit) override { inner_services_.walk(filter, visit); }
+  void walk(const EventFilter& filter, const EventsVisitor& visit, bool and_deleted) override {
+    inner_services_.walk(filter, visit, and_deleted);
+  }
+  std::size_t erase(IEventRepository& outer, std::span<const Event> events, Timestamp before) override {
+    return inner_services_.erase(outer, events, before);
+  }
+  bool overwrite_deleted() override { return inner_services_.overwrite_deleted(); }
   std::optional<Timestamp> oldest_archived() override { return inner_services_.oldest_archived(); }
   void read_counters(Stats& stats) override { inner_services_.read_counters(stats); }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {

@@ -19,6 +19,7 @@
 #include "common/times/zone_watch.hpp"
 #include "common/upkeep/block_rollup.hpp"
 #include "common/upkeep/removable_row_finder.hpp"
+#include "reconcile/erasure.hpp"
 #include "reconcile/event_walk.hpp"
 #include "waybill/detail/clock_watch.hpp"
 #include "waybill/detail/notes.hpp"
@@ -347,13 +348,26 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   }
 
 #ifndef WAYBILL_WITHOUT_RECONCILE
-  void walk(const EventFilter& filter, const EventsVisitor& visit) override {
-    walk_events(store_, filter, [&](std::span<Event> events) {
+  void walk(const EventFilter& filter, const EventsVisitor& visit, bool and_deleted) override {
+    walk_events(store_, filter, and_deleted, [&](std::span<Event> events) {
       times_->correct_time_units(events);
       visit(events);
     });
   }
   std::optional<Timestamp> oldest_archived() override { return oldest_in_archive(store_); }
+  std::size_t erase(IEventRepository& /*outer*/, std::span<const Event> events, Timestamp before) override {
+    tolerating({ErrorCode::schema}, [&] { store_.write("purge", [&] { forget_attempts(store_.table(), events); }); });
+    std::size_t purged = 0;
+    for (const RemovalScope& scope : store_.guarded("purge", [&] { return scopes_of(store_.table(), events); }))
+      purged += purge_events(store_, scope, before, events.size(), Priority::foreground);
+    return purged;
+  }
+  bool overwrite_deleted() override {
+    if constexpr (kIsOnServer)
+      return false;
+    else
+      return rewrite_file(store_);
+  }
 #endif
 
  private:

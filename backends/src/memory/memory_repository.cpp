@@ -68,12 +68,14 @@ class MemoryRepository final : public IEventRepository, public detail::StoreServ
   std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override;
   std::size_t archive(Timestamp before, std::size_t limit) override;
   std::size_t remove(const PurgeRequest& request) override;
+  std::size_t erase(IEventRepository& outer, std::span<const Event> events, Timestamp before) override;
+  bool overwrite_deleted() override { return true; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override;
   /// Retention is not judged, since the events end with the process anyway.
   std::size_t sample_overdue(Removal /*removal*/, Timestamp /*before*/, std::size_t /*rows*/) override { return 0; }
   bool has_undated() override { return !wrong_times_.ended_ranges(now()).empty(); }
   void read_counters(Stats& stats) override;
-  void walk(const EventFilter& filter, const EventsVisitor& visit) override;
+  void walk(const EventFilter& filter, const EventsVisitor& visit, bool and_deleted) override;
   std::optional<Timestamp> oldest_archived() override;
   detail::StoreServices& services() override { return *this; }
   RollupResult rollup(std::size_t limit) override;
@@ -83,6 +85,7 @@ class MemoryRepository final : public IEventRepository, public detail::StoreServ
   IWriteOnceTable* write_once_table() override { return write_once_table_.get(); }
 
  private:
+  std::size_t purge_rows(const PurgeRequest& request);
   std::vector<AppendResult> add(std::span<const NewEvent> events, bool may_drop);
   bool settle_one(const Settlement& settlement, Timestamp now);
   void add_counters(Stats& stats) const;
@@ -249,8 +252,8 @@ void MemoryRepository::add_counters(Stats& stats) const {
   stats.last_drop = db_->last_drop;
 }
 
-void MemoryRepository::walk(const EventFilter& filter, const EventsVisitor& visit) {
-  StoreServices::walk(filter, visit);
+void MemoryRepository::walk(const EventFilter& filter, const EventsVisitor& visit, bool and_deleted) {
+  StoreServices::walk(filter, visit, and_deleted);
   const std::lock_guard lock(db_->mutex);
   for (const std::int64_t id : db_->archive.ids())
     if (Event event = db_->archive.at(id).event; matches(filter, event, now())) visit({&event, 1});
@@ -389,31 +392,44 @@ std::size_t MemoryRepository::archive(Timestamp before, std::size_t limit) {
   return ids.size();
 }
 
-std::size_t MemoryRepository::remove(const PurgeRequest& request) {
-  const Timestamp before = request.before;
-  const std::size_t limit = request.limit;
-  start_ages();
-  std::unique_lock lock(db_->mutex);
+/// The caller holds the mutex.
+std::size_t MemoryRepository::purge_rows(const PurgeRequest& request) {
   // Archived ones first, and of those the ones that rest longest.
   const IdsByTime archived = in_memory::old_in_archive(*db_, request);
   std::size_t count = 0;
-  for (auto next = archived.begin(); next != archived.end() && count < limit; ++next, ++count) {
+  for (auto next = archived.begin(); next != archived.end() && count < request.limit; ++next, ++count) {
     const std::unique_ptr<MemoryTable::Row> row = db_->archive.take((*next).second);
     db_->stats.add_purged(row->event);
     db_->by_number.erase(row->event.event_no);
   }
-  for (const std::int64_t id : old_ids(*db_, {before, limit - count, request.ids})) {
+  for (const std::int64_t id : old_ids(*db_, {request.before, request.limit - count, request.ids})) {
     db_->purge_row(id);
     ++count;
   }
   db_->purged += count;
-  if (count == limit) return count;
+  return count;
+}
+
+std::size_t MemoryRepository::remove(const PurgeRequest& request) {
+  const Timestamp before = request.before;
+  start_ages();
+  std::unique_lock lock(db_->mutex);
+  const std::size_t count = purge_rows(request);
+  if (count == request.limit) return count;
   std::erase_if(db_->attempts, [&](const auto& attempt) { return attempt.second.time < before; });
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   lock.unlock();
   Subscriptions(*this).forget_history(before);
 #endif
   return count;
+}
+
+std::size_t MemoryRepository::erase(IEventRepository& /*outer*/, std::span<const Event> events, Timestamp before) {
+  std::vector<std::int64_t> ids;
+  for (const Event& event : events) ids.insert(std::ranges::upper_bound(ids, event.id), event.id);
+  const std::lock_guard lock(db_->mutex);
+  std::erase_if(db_->attempts, [&](const auto& attempt) { return std::ranges::binary_search(ids, attempt.first); });
+  return purge_rows({before, ids.size(), ids});
 }
 
 RollupResult MemoryRepository::rollup(std::size_t limit) {

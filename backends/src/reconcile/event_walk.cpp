@@ -1,6 +1,6 @@
-// Reads all events of an SQL store that match a filter, for `waybill reconcile`. A table is read in slices of its
-// primary key, so each statement is short, and the whole takes linear time, whatever the filter, the indexes and the
-// gaps between ids.
+// Reads all events of an SQL store that match a filter, for `reconcile` and `purge --aggregate`. A table is read in
+// slices of its primary key, so each statement is short, and the whole takes linear time, whatever the filter, the
+// indexes and the gaps between ids.
 
 #include "reconcile/event_walk.hpp"
 
@@ -42,8 +42,8 @@ void for_each_condition(const EventFilter& filter, Use use) {
 
 class TableWalk {
  public:
-  TableWalk(OpenStore& store, const EventFilter& filter, bool archive)
-      : store_(store), filter_(filter), reads_archive_(archive) {
+  TableWalk(OpenStore& store, const EventFilter& filter, bool archive, bool and_deleted)
+      : store_(store), filter_(filter), reads_archive_(archive), conditions_(and_deleted ? "1 = 1" : "deleted = 0") {
     for_each_condition(filter, [&](const char* text, const auto&) { conditions_.append(" AND ").append(text); });
   }
 
@@ -111,17 +111,18 @@ class TableWalk {
   OpenStore& store_;
   const EventFilter& filter_;
   bool reads_archive_;
-  std::string conditions_{"deleted = 0"};
+  std::string conditions_;
 };
 
 }  // namespace
 
 // The archive is read last, so that an event that is being moved there is not missed.
-void walk_events(OpenStore& store, const EventFilter& filter, const detail::StoreServices::EventsVisitor& visit) {
+void walk_events(OpenStore& store, const EventFilter& filter, bool and_deleted,
+                 const detail::StoreServices::EventsVisitor& visit) {
   const Table::Traits traits = store.guarded("reconcile", [&] { return store.table().traits(); });
-  TableWalk live(store, filter, false);
+  TableWalk live(store, filter, false, and_deleted);
   traits.assigns_ids_on_discovery ? live.visit_in_one_statement(visit) : live.visit_in_slices(visit);
-  if (traits.archive) TableWalk(store, filter, true).visit_in_slices(visit);
+  if (traits.archive) TableWalk(store, filter, true, and_deleted).visit_in_slices(visit);
 }
 
 std::optional<Timestamp> oldest_in_archive(OpenStore& store) {

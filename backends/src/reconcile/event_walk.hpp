@@ -7,7 +7,8 @@
 
 namespace waybill::backends {
 
-void walk_events(OpenStore& store, const EventFilter& filter, const detail::StoreServices::EventsVisitor& visit);
+void walk_events(OpenStore& store, const EventFilter& filter, bool and_deleted,
+                 const detail::StoreServices::EventsVisitor& visit);
 /// Returns the earliest update_time in the archive, or nullopt if the archive is empty or the table has none.
 [[nodiscard]] std::optional<Timestamp> oldest_in_archive(OpenStore& store);
 

@@ -38,6 +38,7 @@ std::size_t purge_with_daily_counts(backends::Table& events, const backends::Rem
   const std::int64_t cursor = lock_rollup_cursor(statements);
   std::vector<std::int64_t> archived;
   if (scope.rest) archived = integers(statements.named("old_archived").add(before, limit));
+  if (scope.archived) archived = integers(archived_within(events, *scope.archived, limit));
   purge_rows(statements, backends::EventTable::archive, cursor, archived);
   if (archived.size() == limit || !scope.keys) return archived.size();
   const std::vector<std::int64_t> finished =

@@ -51,6 +51,8 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
 [[nodiscard]] bool can_shrink(Store& store);
 /// Gives some free pages back to the disk, at most `pages`, and returns how many.
 std::size_t shrink_file(Store& store, std::int64_t pages = INT64_MAX);
+/// Implements StoreServices::overwrite_deleted().
+[[nodiscard]] bool rewrite_file(Store& store);
 /// Frees disk space as the last resort of Store::fitting(). Returns false if no finished event is left to remove.
 bool purge_for_room(Store& store);
 /// These two implement StoreServices::tend_file() and watch_file().

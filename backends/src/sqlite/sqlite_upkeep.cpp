@@ -176,6 +176,7 @@ std::size_t purge_booked(Store& store, const backends::RemovalScope& scope, Time
   const auto search = [&] {
     std::vector<Found> found;
     if (scope.rest) add_resting(old_archived_query(store.table().upkeep()).add(before, limit), found);
+    if (scope.archived) add_resting(archived_within(store.table(), *scope.archived, limit), found);
     if (scope.keys)
       add_resting(finished_within(store.table(), "finished", *scope.keys, before, limit - found.size()), found);
     is_last = scope.rest && found.size() < limit;
@@ -184,6 +185,8 @@ std::size_t purge_booked(Store& store, const backends::RemovalScope& scope, Time
   const auto change = [&](const Ids& found) {
     std::size_t count = 0;
     for (const EventTable table : {EventTable::archive, EventTable::main}) {
+      // The two tables may have the same id for different events.
+      if (table == EventTable::main ? !scope.keys : !scope.rest && !scope.archived) continue;
       const Ids ids = still_finished(store.table(), table, before, found);
       purge_finished(store.table().upkeep(), table, ids);
       count += ids.size();
@@ -285,6 +288,22 @@ std::size_t shrink_file(Store& store, std::int64_t pages) {
     return static_cast<std::size_t>(before - unused());
   };
   return store.write_for(Purpose::remove, "purge", work);
+}
+
+// A deleted row stays readable in free pages, in the gaps of pages that were split or merged, and in the WAL. No
+// setting covers the gaps, so the file is rewritten. That holds up all writers, and SQLite may renumber the rows of a
+// table that has no INTEGER PRIMARY KEY. Where either could hurt the application, the choice is left to its operator.
+bool rewrite_file(Store& store) {
+  constexpr std::int64_t kMostBytes = 64 << 20;
+  const auto rewrite = [&] {
+    Statements& file = store.rows();
+    const bool is_harmless = file.integer("PRAGMA page_count") * file.integer("PRAGMA page_size") <= kMostBytes &&
+                             file.integer(texts::count_loose_rowids) == 0 &&
+                             known_damage(store.connection().real_path()).empty();
+    if (is_harmless) file.driver().execute("VACUUM", "purge");
+    return file.integer("PRAGMA wal_checkpoint(TRUNCATE)") == 0 && is_harmless;
+  };
+  return backends::tolerating({ErrorCode::busy, ErrorCode::full}, [&] { return store.guarded("purge", rewrite); });
 }
 
 // A damaged file is not vacuumed: see vacuum_some().

@@ -171,6 +171,27 @@ ChangeResult send_events(IEventRepository& store, const ChangeRequest& request);
 /// search refer to its deliveries.
 std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request);
 
+/// Names the aggregate that purge_aggregate() erases. Type and id are compared byte for byte.
+struct AggregatePurge {
+  std::string type{};
+  std::string id{};
+  bool unfinished{false};                  ///< If true, what is still owed is cancelled, and erased too.
+  bool dry_run{false};                     ///< If true, nothing is changed, and the result says what would be.
+  Duration wait{std::chrono::minutes{1}};  ///< So long it waits for events that relays are sending.
+};
+
+struct AggregatePurgeResult {
+  std::size_t purged{0};
+  std::size_t owed{0};  ///< So many events were unfinished for a route or subscription, dead ones included.
+  /// So many events are still there. Without AggregatePurge::unfinished that is all of them, if any is owed. Otherwise
+  /// they are still being sent, a foreign key protects them, or the application has to delete them from its own table.
+  std::size_t left{0};
+  std::vector<std::string> copies{};  ///< The places out of Waybill's reach that may still have the data.
+};
+/// Deletes the aggregate's events, archived or not, with their attempts, deliveries and recorded answers. They count as
+/// purged. It works in short transactions while relays run, and can be repeated. It needs WAYBILL_WITH_RECONCILE.
+AggregatePurgeResult purge_aggregate(IEventRepository& store, const AggregatePurge& request);
+
 /// Pauses or resumes destinations, or makes running relays probe them now. The store keeps it for all relays.
 struct DestinationCommand {
   enum class Kind { pause, resume, try_now };

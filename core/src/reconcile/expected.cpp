@@ -23,9 +23,10 @@ namespace {
 using SerializedIntegerFields = std::array<std::int64_t, 10>;
 
 void walk_events(IEventRepository& store, const EventFilter& filter, const std::function<void(Event&)>& visit) {
-  store.services().walk(filter, [&](std::span<Event> events) {
+  const auto visit_some = [&](std::span<Event> events) {
     for (Event& event : events) visit(event);
-  });
+  };
+  store.services().walk(filter, visit_some, false);
 }
 
 /// A snapshot of the write-once delivery records, whose size WriteOnceOptions::most_unwritten bounds. Take it before

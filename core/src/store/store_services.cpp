@@ -128,11 +128,18 @@ std::vector<Event> StoreServices::find_all(std::span<const std::string> numbers)
   return found;
 }
 
-void StoreServices::walk(const EventFilter& filter, const EventsVisitor& visit) {
+void StoreServices::walk(const EventFilter& filter, const EventsVisitor& visit, bool /*and_deleted*/) {
   for_each_event(repository_, filter, [&](Event& event) { visit({&event, 1}); });
 }
 
 void StoreServices::read_counters(Stats& stats) { stats.purged = notes::kPurgedCount.read(repository_); }
+
+std::size_t StoreServices::erase(IEventRepository& outer, std::span<const Event> events, Timestamp before) {
+  std::vector<std::int64_t> ids;
+  for (const Event& event : events)
+    if (is_final(event.publish_status)) ids.insert(std::ranges::upper_bound(ids, event.id), event.id);
+  return purge_through(outer, {before, ids.size(), ids});
+}
 
 std::size_t StoreServices::count_due(Removal removal, Timestamp before, std::size_t most) {
   if (removal == Removal::archive) refuse_archive();

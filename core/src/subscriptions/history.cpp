@@ -212,7 +212,47 @@ void erase_old_lines_in_ring(Transaction& txn, Id subscription, HistoryRing& sta
   txn.tables.put_history_pages(subscription, shortened);
 }
 
+/// Removes the answer of each line that lists one of the events. Returns whether there was any.
+bool drop_answers(std::string& page, const std::set<Id>& events) {
+  std::string kept;
+  for_each_history_line(page, [&](const HistoryLine& line, std::string_view text) {
+    bool is_listed = false;
+    line.for_each_event([&](Id id, std::string_view /*letters*/) { return !(is_listed = events.contains(id)); });
+    kept.append(text.substr(0, text.size() - 1 - (is_listed ? line.answer.size() : 0))) += '\n';
+  });
+  return std::exchange(page, kept).size() != kept.size();
+}
+
+void forget_answers_of(Transaction& txn, Id subscription, const std::set<Id>& events) {
+  if (txn.progress(subscription) == nullptr) return;
+  SubscriptionProgress progress = *txn.progress(subscription);
+  bool had_any = false;
+  for (std::size_t ring = 0; ring < kHistoryRings; ++ring) {
+    had_any |= drop_answers(progress.history[ring].unpaged_lines, events);
+    for (Tables::HistoryPage& page : txn.tables.history_pages(subscription, page_numbers_of_ring(ring))) {
+      if (!drop_answers(page.text, events)) continue;
+      txn.tables.put_history_pages(subscription, {&page, 1});
+      had_any = true;
+    }
+  }
+  // A store may keep no history, and then any last error may be about these events.
+  if (!had_any && (txn.tables.keeps_history() || progress.error.empty())) return;
+  if (!progress.down_since && !progress.error.empty()) progress.error = "erased";
+  txn.edit_progress(subscription) = std::move(progress);
+}
+
 }  // namespace
+
+void forget_answers(IEventRepository& store, std::span<const Event> events) {
+  std::set<Id> ids;
+  for (const Event& event : events) ids.insert(event.id);
+  Catalog catalog;
+  read_catalog(store, catalog);
+  Ids subscriptions;
+  for (const SubscriptionDefinition& one : catalog.all()) subscriptions.push_back(one.id);
+  for (const Id id : subscriptions)
+    write_txn(store, catalog, [&](Transaction& txn) { forget_answers_of(txn, id, ids); });
+}
 
 void BatchHistory::add(const BatchAttemptInfo& attempts, std::span<const Event> events,
                        std::span<const Outcome> outcomes) {

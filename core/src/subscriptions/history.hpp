@@ -48,6 +48,9 @@ using AttemptWithId = std::pair<RecentAttempt, Id>;
 [[nodiscard]] std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::string_view name);
 /// Returns the time of the last successful delivery of each event that the history remembers.
 [[nodiscard]] std::map<Id, Timestamp> delivery_times(IEventRepository& store, std::string_view name);
+/// Takes the answers to these events out of all histories, and clears the last error of each subscription that had one,
+/// unless it is down.
+void forget_answers(IEventRepository& store, std::span<const Event> events);
 /// Erases all pages of a subscription that is being removed.
 void erase_history(Tables& tables, Id subscription);
 

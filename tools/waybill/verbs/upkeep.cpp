@@ -1,4 +1,5 @@
-// `waybill archive` and `waybill purge`: finished events leave the main table in bounded batches.
+// `waybill archive` and `waybill purge`: finished events leave the main table in bounded batches, by their age or by
+// their aggregate.
 
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "session.hpp"
 #include "subscriptions/report.hpp"
 #include "verb.hpp"
+#include "waybill/admin.hpp"
 #include "waybill/detail/removal_rules.hpp"
 #include "waybill/detail/store_services.hpp"
 
@@ -34,7 +36,11 @@ constexpr const char* kPurgeExamples =
 Unfinished and failed events are never removed. A purged event's number is free again: a new event with that number is
 stored and delivered.
 
+With --aggregate, all events of one aggregate are erased whatever their age, with their attempts, deliveries and the
+recorded answers. Relays can go on running. It refuses if any of the events is still owed, unless told --unfinished.
+
 Examples:
+  waybill purge --store sqlite:events.db --aggregate USER/ada
   waybill purge --store sqlite:events.db --older-than 30d --dry-run
   waybill purge --store sqlite:events.db --older-than 30d
   waybill purge --store sqlite:events.db --before 2026-11-01T00:00:00Z)";
@@ -46,6 +52,8 @@ struct MaintenanceVerbOptions {
   Duration pause_between_batches{0};
   bool older_than_given{false};
   bool dry_run{false};
+  std::string aggregate;
+  bool unfinished{false};
 };
 
 struct MaintenanceVerb {
@@ -117,6 +125,36 @@ int run(const MaintenanceVerb& upkeep, const MaintenanceVerbOptions& options, co
   return kDone;
 }
 
+#ifdef WAYBILL_WITH_RECONCILE
+int erase_aggregate(const MaintenanceVerbOptions& options, const Session& session) {
+  const auto store = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
+  const EventFilter named = make_search(*store, {{"aggregate", options.aggregate}}, {.flags = true}).filter;
+  if (!named.aggregate_id) throw ConfigError("--aggregate: write TYPE/ID, as in USER/ada");
+  const AggregatePurgeResult result =
+      purge_aggregate(*store, {*named.aggregate_type, *named.aggregate_id, options.unfinished, options.dry_run});
+  if (result.owed > 0 && !options.unfinished)
+    throw std::runtime_error("nothing was purged: routes or subscriptions are still owed " +
+                             counted(result.owed, "event") + " of this aggregate; --unfinished purges those too");
+  if (session.common.json) {
+    print_json_line(json_text({{"purged", result.purged},
+                               {"unfinished", result.owed},
+                               {"left", result.left},
+                               {"copies", result.copies},
+                               {"dry_run", options.dry_run}}));
+  } else {
+    print_line(counted(result.purged, "event") + (options.dry_run ? " would be purged" : " purged") +
+               (result.owed > 0 ? ", " + std::to_string(result.owed) + " of them unfinished" : ""));
+    if (!result.copies.empty()) print_line("Copies may remain in:");
+    for (const std::string& place : result.copies) print_line("  " + place);
+  }
+  if (result.left == 0) return kDone;
+  throw std::runtime_error(counted(result.left, "event") +
+                           " could not be purged: a relay is still sending, a foreign key protects the row, it is "
+                           "marked as deleted but unfinished, or your own table has no integer key; try again, or "
+                           "delete the rows yourself");
+}
+#endif
+
 Action define_maintenance_verb(CLI::App& app, Session& session, const MaintenanceVerb& upkeep, const char* examples) {
   const auto options = std::make_shared<MaintenanceVerbOptions>();
   CLI::Option* older_than =
@@ -129,8 +167,21 @@ Action define_maintenance_verb(CLI::App& app, Session& session, const Maintenanc
   add_duration(app, "--pause", options->pause_between_batches, "wait between two transactions",
                {Duration{0}, std::chrono::hours{1}});
   app.add_flag("--dry-run", options->dry_run, "only count the events; change nothing");
+#ifdef WAYBILL_WITH_RECONCILE
+  if (upkeep.removal == Removal::purge) {
+    CLI::Option* aggregate =
+        app.add_option("--aggregate", options->aggregate, "erase all events of this aggregate, whatever their age")
+            ->type_name("TYPE/ID")
+            ->excludes(older_than, "--before", "--batch", "--pause");
+    app.add_flag("--unfinished", options->unfinished, "with --aggregate: also erase the events that are still owed")
+        ->needs(aggregate);
+  }
+#endif
   app.footer(examples);
   return [options, older_than, &session, &upkeep] {
+#ifdef WAYBILL_WITH_RECONCILE
+    if (!options->aggregate.empty()) return erase_aggregate(*options, session);
+#endif
     options->older_than_given = older_than->count() > 0;
     return run(upkeep, *options, session);
   };

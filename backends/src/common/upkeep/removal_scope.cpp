@@ -38,6 +38,11 @@ class RangeConditions {
     for (const KeyBound* bound : {&keys.after, &keys.last})
       if (!bound->empty())
         by_rows ? add_row_value_bound(*bound, bound == &keys.last) : add_expanded_bound(*bound, bound == &keys.last);
+    for (const KeyValue& key : keys.among) {
+      text_ += &key == keys.among.data() ? " AND " + key_columns_.front() + " IN (" : ", ";
+      add_placeholder(key);
+    }
+    if (!keys.among.empty()) text_ += ')';
   }
 
   [[nodiscard]] const std::string& text() const { return text_; }
@@ -94,7 +99,7 @@ Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search,
   // Statements caches by the query's text before replacements, so `form` must differ for each shape of the conditions.
   // They go into the placeholder {unowed}, at the end of the WHERE clause.
   const std::size_t form =
-      form_of(search.not_needed_condition) ^
+      form_of(search.not_needed_condition) ^ (keys.among.size() << 8U) ^
       ((keys.after.empty() ? 0U : 1U) | (keys.last.empty() ? 0U : 2U) | (range.equal_column_count() << 2U));
   Statement& query =
       search.statements.get(search.sql, kMainTable, {{"unowed", conditions}, {"table", kMainTable}}, form);
@@ -108,6 +113,11 @@ Statement& finished_within(Table& table, std::string_view name, const KeyBounds&
                            std::size_t limit) {
   const std::string may_go = and_unreferenced(not_needed_condition(table), table.upkeep(), kMainTable);
   return bind_key_range_query(table, {table.upkeep(), table.upkeep().text(name), may_go}, keys, before, limit);
+}
+
+Statement& archived_within(Table& table, const KeyBounds& keys, std::size_t limit) {
+  const std::string may_go = and_unreferenced({}, table.upkeep(), kArchiveTable);
+  return bind_key_range_query(table, {table.upkeep(), table.upkeep().text("archived_within"), may_go}, keys, {}, limit);
 }
 
 }  // namespace waybill::backends

@@ -22,12 +22,14 @@ using KeyBound = std::vector<KeyValue>;
 struct KeyBounds {
   KeyBound after{};
   KeyBound last{};
+  std::vector<KeyValue> among{};  ///< Unless it is empty, only these keys count. The key must have one column.
 };
 
 /// Where one call looks for finished events. By default that is everywhere.
 struct RemovalScope {
   std::optional<KeyBounds> keys{KeyBounds{}};  ///< The range of the event table to search; nullopt skips that table.
   bool rest{true};  ///< Whether a purge also deletes from the archive and from the history of attempts.
+  std::optional<KeyBounds> archived{};  ///< Without `rest`, a purge still deletes these rows of the archive.
 };
 
 /// A query whose WHERE clause ends in the placeholder {unowed}, where bind_key_range_query() puts the conditions for
@@ -46,5 +48,7 @@ struct KeyRangeQuery {
 /// Returns the same for the query `finished` or `count_finished`, on a table that has an archive.
 [[nodiscard]] Statement& finished_within(Table& table, std::string_view name, const KeyBounds& keys, Timestamp before,
                                          std::size_t limit);
+/// Returns the query for the ids of the archive's rows within `keys`, each with a size of 0.
+[[nodiscard]] Statement& archived_within(Table& table, const KeyBounds& keys, std::size_t limit);
 
 }  // namespace waybill::backends

@@ -61,8 +61,8 @@ class StoreServices {
   /// Passes to `visit` the events that match the filter's texts, times and retry count, in no order, also those that
   /// query() leaves out: the archive, and the rows of an existing table that have no id. Each has its delivery state
   /// and the texts of an EventSummary. An event that is archived meanwhile may come twice. The visitor must not use the
-  /// store.
-  virtual void walk(const EventFilter& filter, const EventsVisitor& visit);
+  /// store. With `and_deleted`, an SQL store also passes the rows that are marked as deleted.
+  virtual void walk(const EventFilter& filter, const EventsVisitor& visit, bool and_deleted);
   /// Returns the earliest time at which an event of the archive was finished.
   [[nodiscard]] virtual std::optional<Timestamp> oldest_archived() { return std::nullopt; }
   /// Sets the figures of `stats` that need no count of rows: `purged` and those after it.
@@ -83,6 +83,11 @@ class StoreServices {
   /// and purge() leaves unused space to return_space(). In a large table, archive(), purge(), rollup() and count_due()
   /// of one event then keep notes of what they have read, and skip that later (docs/operating/retention.md).
   virtual void work_in_background() {}
+  /// Purges those of a few hundred events from walk() that are finished, whatever their age, and forgets their
+  /// attempts. Returns how many. `outer` is as for purge_through(), and `before` is later than any change.
+  [[nodiscard]] virtual std::size_t erase(IEventRepository& outer, std::span<const Event> events, Timestamp before);
+  /// Overwrites what deleted rows have left in the store's files. Returns false if some of that may remain.
+  [[nodiscard]] virtual bool overwrite_deleted() { return false; }
   /// If much of the file is unused, returns up to `pages` pages to the file system. The result is their number.
   [[nodiscard]] virtual std::size_t return_space(std::size_t /*pages*/) { return 0; }
   /// Returns warnings and errors about changes or rows from other programs that keep events from being delivered
