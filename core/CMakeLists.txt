@@ -2,7 +2,8 @@
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
-waybill_sources_in(waybill_core src/base error memory_budget owner quoting shared_library text_file time wording)
+waybill_sources_in(waybill_core src/base error masked_answer memory_budget owner quoting shared_library text_file time
+  wording)
 waybill_sources_in(waybill_core src/url database_url driver_options options redaction url)
 waybill_sources_in(waybill_core src/event endpoint event event_no lifecycle limits long_texts origin published
   retry_policy routing snowflake wait)
@@ -50,14 +51,15 @@ waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   verdict losses manual_change replay delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
   relay_runner route_setup shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
   /cause failure_groups /search drain_coordinator heartbeat relay_presence /expiry json_note late_cancel_detector route_commands /error /lease change_log
-  connection_pool late_retention subscription_deliveries handover age_limit)
+  connection_pool late_retention subscription_deliveries handover age_limit masked_answer)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
-waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp
-  src/process/temporary_file.cpp)
+waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/environment.cpp
+  src/process/secret_command.cpp src/process/temporary_file.cpp)
 waybill_feature_sources(waybill_core secrets src/subscriptions/secrets.cpp)
 if(WAYBILL_WITH_RECONCILE)
   waybill_feature_sources(waybill_core reconcile
-    src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp src/reconcile/ways.cpp)
+    src/reconcile/expected.cpp src/reconcile/external_sort.cpp src/reconcile/reconcile.cpp src/reconcile/ways.cpp
+    src/admin/purge_aggregate.cpp)
   waybill_lightly_optimised(waybill_core_reconcile)
 endif()

@@ -76,9 +76,16 @@ TEST_CASE("a URL without a secret is shown as it is") {
         "http://h/a1b2c3d4e5f6a7b8c9?hide_path=no", "nats://ann@h/a?password_file=f", "nats://ann@h/a?creds_file=f",
         "rediss://ann@a,b/s?password_file=f", "mqtt://sensor-7@h/t", "amqp://guest@h/", "redis://h/orders@eu",
         "postgres://a1b2c3d4e5f6a7b8c9@h/db"}) {
-    CHECK(redact_url(url) == url);
-    CHECK(Url::parse(url).redacted() == url);
+    CHECK(url_for_managers(url) == url);
   }
+}
+
+TEST_CASE("a web address is shown without its path and template, and named without its options") {
+  CHECK(redact_url("https://u:QZ@h:1/a/b?template=QZ&mode=batch") == "https://u:***@h:1/***?template=***&mode=batch");
+  CHECK(Url::parse("stdout:?template=QZ").redacted() == "stdout:?template=***");
+  CHECK(name_of_url("https://u:QZ@[::1]:1/a/b?mode=batch") == "https://[::1]:1");
+  CHECK(name_of_url("https://h/a/b?mode=batch&hide_path=no") == "https://h/a/b");
+  CHECK(name_of_url("kafka://h/orders?key={topic}") == "kafka://h/orders?key={topic}");
 }
 
 TEST_CASE("only the secrets of a URL are hidden") {
@@ -108,7 +115,7 @@ TEST_CASE("only the secrets of a URL are hidden") {
       {"https://h/?Zk3v9QpL2mXw7RtY5uNb==&debug", "https://h/?***&debug"},
       {"exec:curl -d @- https://u:QZ@h/a1b2c3d4e5f6a7b8c9", "exec:curl -d @- https://u:***@h/***"}};
   for (const auto& [url, shown] : cases) {
-    CHECK(redact_url(url) == shown);
+    CHECK(url_for_managers(url) == shown);
     CHECK(without_secrets("route '" + shown + "': down") == "route '" + shown + "': down");
   }
 }

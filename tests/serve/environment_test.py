@@ -59,10 +59,6 @@ class Environment(DaemonTest):
         self.waybill("work", "--check", EXEC="true", ENV="stage=production")
         self.waybill("work", "--check", EXEC="true", WORK_ENV="stage=production", status=2)
 
-    def test_a_program_that_would_inherit_a_password_gets_a_warning(self):
-        said = self.waybill("relay", "--check", TO="exec:true", PUT_STORE="mysql://me:hunter2@127.0.0.1/shop").stderr
-        self.assertEqual(re.findall(r"inherits (\w+)", said), ["WAYBILL_PUT_STORE"])
-
     def test_settings_from_environment_variables_still_apply_after_a_reload(self):
         self.start("relay", "batch = 1\n", WAYBILL_TO="stdout:", WAYBILL_CHECK="false")
         self.configure("batch = 2\n")

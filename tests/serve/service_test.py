@@ -117,12 +117,12 @@ class Relay(DaemonTest):
 
     def test_a_program_inherits_what_env_names(self):
         self.program("tells", 'echo "$WAYBILL_ATTEMPT$A_1$A_2$B$WAYBILL_MYSQL_PASSWORD" > "$1"')
-        cases = {"": "1abcd", "?env=all": "1abcd", "?env=none": "1", "?env=A_*,B": "1abc", "?env=A,A_2": "1b"}
+        cases = {"": "1abc", "?env=all": "1abcd", "?env=*,WAYBILL_MYSQL_PASSWORD": "1abcd",
+                 "?env=none": "1", "?env=A_*,B": "1abc", "?env=A,A_2": "1b"}
         self.world.put([event(number, topic=f"t{number}") for number in range(len(cases))])
         routes = [f"--to=t{number}=exec:./tells {number}{option}" for number, option in enumerate(cases)]
-        done = self.world.waybill("relay", "--drain", *routes, A_1="a", A_2="b", B="c", WAYBILL_MYSQL_PASSWORD="d")
+        self.world.waybill("relay", "--drain", *routes, A_1="a", A_2="b", B="c", WAYBILL_MYSQL_PASSWORD="d")
         self.assertEqual([self.read(str(number)).strip() for number in range(len(cases))], list(cases.values()))
-        self.assertEqual(done.stderr.count("inherits WAYBILL_MYSQL_PASSWORD"), 1)
 
 
 class Tables(DaemonTest):

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <utility>
 
 #include "common/event_line.hpp"
@@ -14,8 +13,6 @@
 #ifdef WAYBILL_WITH_SHAPING
 #include "shaping/shaping.hpp"
 #endif
-#include "waybill/redaction.hpp"
-#include "waybill/routing.hpp"
 #include "waybill/subscription_tables.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/exec.hpp"
@@ -34,8 +31,9 @@ constexpr std::array<OptionSpec, 4> kExecOptions{{
     {"other", OptionType::choice, "retry",
      "after an exit status other than 0 (done) and 75 (always retried): retry the event, or reject it for good",
      "retry|reject"},
-    {"env", OptionType::text, "all",
-     "the environment variables that the program inherits: all, none, or names such as PATH,LC_*"},
+    {"env", OptionType::text, "*",
+     "the environment variables that the program inherits: names such as PATH,LC_*, none, or all; * is all but "
+     "Waybill's own secrets"},
 }};
 
 /// These schemes name no place: anything but options behind the colon is a mistake.
@@ -63,20 +61,6 @@ std::vector<std::string> inherited_by(std::string env) {
   return detail::words_of(env);
 }
 
-void warn_of_program(const std::string& program, const Options& given, const LogSink& log) {
-  if (!detail::is_program(program))
-    log(LogLevel::warning, "exec: '" + program + "' is not found or not executable; its events wait until it is");
-  if (given.given("env")) return;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const std::string text = *entry;
-    const std::string name = text.substr(0, text.find('='));
-    const bool is_setting = glob_match("WAYBILL*_STORE", name) || glob_match("WAYBILL*_TO", name);
-    if (name == "WAYBILL_MYSQL_PASSWORD" || (is_setting && without_secrets(text) != text))
-      log(LogLevel::warning,
-          "exec: '" + program + "' inherits " + name + "; say what it needs, as in env=PATH,LANG (work: --env)");
-  }
-}
-
 TransportRegistry::Entry exec_entry() {
   return {[](const Url& url, const OpenContext& context) {
             if (url.has_authority)
@@ -89,7 +73,10 @@ TransportRegistry::Entry exec_entry() {
             options.reject_others = given.text("other") == "reject";
             options.format = transports::line_format(given.text("format"));
             options.inherited = inherited_by(given.text("env"));
-            if (context.log && !options.command.empty()) warn_of_program(options.command.front(), given, context.log);
+            options.inherits_secrets = given.text("env") == "all";
+            if (context.log && !options.command.empty() && !detail::is_program(options.command.front()))
+              context.log(LogLevel::warning, "exec: '" + options.command.front() +
+                                                 "' is not found or not executable; its events wait until it is");
             return make_exec_transport(std::move(options));
           },
           "exec:PROGRAM ARGS", "runs a local program, with the event on its standard input", kExecOptions};

@@ -79,10 +79,13 @@ CommandResult resolve_destination_names(IEventRepository& store, const Destinati
 
 nlohmann::json pause_entry(const DestinationCommand& command, Timestamp now, const RouteState& route,
                            const std::vector<RouteState>& known) {
-  nlohmann::json pause =
-      json_object({{"since", now}, {"by", command.by}, {"reason", command.reason}, {"target", route.target()}});
+  nlohmann::json pause = json_object({{"since", now},
+                                      {"by", command.by},
+                                      {"reason", command.reason},
+                                      {"target", route.target()},
+                                      {"path_hash", std::uint64_t{route.path_hash}, route.path_hash != 0}});
   for (const RouteState& other : known)
-    if (other.pattern != route.pattern && other.target() == route.target())
+    if (other.pattern != route.pattern && other.target() == route.target() && other.path_hash == route.path_hash)
       pause["beside"].push_back(other.pattern.to_string());
   return pause;
 }
@@ -92,7 +95,7 @@ nlohmann::json pause_entry(const DestinationCommand& command, Timestamp now, con
 /// a pause, and with a higher counter.
 void write_command_to_entry(const DestinationCommand& command, Timestamp now, const std::vector<RouteState>& known,
                             nlohmann::json& commands, CommandedDestination& result) {
-  const RouteState route{RoutePattern::parse(result.pattern), result.name};
+  const RouteState& route = *std::ranges::find(known, RoutePattern::parse(result.pattern), &RouteState::pattern);
   result.paused = pause_of_route(commands, route);
   result.changed = result.paused.has_value() == (command.kind == DestinationCommand::Kind::resume);
   if (!result.changed) return;

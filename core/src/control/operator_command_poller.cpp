@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "control/command_note.hpp"
+#include "control/stored_name.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/wording.hpp"
-#include "waybill/redaction.hpp"
 
 namespace waybill {
 namespace {
@@ -39,9 +39,8 @@ std::string pause_key(const nlohmann::json& commands, const RouteState& route) {
   for (const auto& entry : commands.items()) {
     const nlohmann::json& pause = member_at(entry.value(), "paused");
     const nlohmann::json& beside = member_at(pause, "beside");
-    // Earlier releases have hidden less of a URL.
-    const std::string target = text_at(pause, "target");
-    if ((target == route.target() || without_secrets(target) == route.target()) &&
+    const StoredName target = stored_name_at(pause, "target");
+    if (target.name == route.target() && target.path_hash == route.path_hash &&
         std::find(beside.begin(), beside.end(), own) == beside.end())
       return entry.key();
   }

@@ -77,7 +77,7 @@ bool is_covered_by_earlier_route(const ListedRelay& relay, const ListedRoute& ow
 
 bool have_same_routes(const ListedRelay& one, const ListedRelay& other) {
   const auto is_same = [](const ListedRoute& a, const ListedRoute& b) {
-    return a.pattern == b.pattern && a.name == b.name;
+    return a.pattern == b.pattern && a.name == b.name && a.path_hash == b.path_hash;
   };
   return std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same);
 }
@@ -107,8 +107,8 @@ std::string name_of(const ListedRoute& route) { return route.name.empty() ? rout
 const ListedRoute* diverging_route(const ListedRelay& one, const ListedRoute& ours, const ListedRelay& other) {
   const bool are_alike = have_same_routes(one, other);
   for (const ListedRoute& theirs : other.routes) {
-    const bool is_one_destination = (are_alike || route_label_or_url(ours) == route_label_or_url(theirs)) &&
-                                    !(ours.has_one_sender && ours.pattern == theirs.pattern);
+    const bool is_same = route_label_or_url(ours) == route_label_or_url(theirs) && ours.path_hash == theirs.path_hash;
+    const bool is_one_destination = (are_alike || is_same) && !(ours.has_one_sender && ours.pattern == theirs.pattern);
     if (!theirs.stands_by && !is_one_destination && types_overlap(ours, theirs) && patterns_overlap(ours, theirs) &&
         !is_covered_by_earlier_route(one, ours, theirs) && !is_covered_by_earlier_route(other, theirs, ours))
       return &theirs;

@@ -23,6 +23,7 @@
 
 #include "control/relay_conflicts.hpp"
 #include "control/relay_registration.hpp"
+#include "control/stored_name.hpp"
 #include "store/json_note.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/version.hpp"
@@ -116,7 +117,9 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
                     .version = text_at(entry, "version"),
                     .started = time_at(entry, "started").value_or(Timestamp{})};
   for (const nlohmann::json& route : member_at(entry, "routes")) {
-    relay.routes.push_back({text_at(route, "route"), text_at(route, "pattern"), count_at(route, "workers")});
+    const StoredName stored = stored_name_at(route, "route");
+    relay.routes.push_back({stored.name, text_at(route, "pattern"), count_at(route, "workers")});
+    relay.routes.back().path_hash = stored.path_hash;
     relay.routes.back().stands_by = route.contains("stands_by");
     relay.routes.back().has_one_sender = route.contains("one_sender");
     relay.routes.back().republishes = route.contains("republishes");
@@ -165,6 +168,7 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
     push_object(entry["routes"], {{"route", route.name},
                                   {"pattern", route.pattern},
                                   {"workers", route.workers},
+                                  {"path_hash", std::uint64_t{route.path_hash}, route.path_hash != 0},
                                   {"stands_by", true, route.stands_by},
                                   {"one_sender", true, route.has_one_sender},
                                   {"republishes", true, route.republishes},

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/ascii.hpp"
+#include "control/stored_name.hpp"
 #include "flow/flow_constants.hpp"
 #include "flow/noted_failing.hpp"
 #include "store/json_note.hpp"
@@ -26,8 +27,7 @@ std::optional<unsigned> parse_success_percent(const nlohmann::json& entry) {
   return static_cast<unsigned>(count_at(entry, "success_percent"));
 }
 
-/// Relays of earlier releases have written a token before a broker's host into the name.
-std::string parse_route_name(const nlohmann::json& entry) { return without_secrets(text_at(entry, "name")); }
+std::string parse_route_name(const nlohmann::json& entry) { return stored_name_at(entry, "name").name; }
 
 RouteState parse_route_state(const nlohmann::json& entry) {
   DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
@@ -49,6 +49,7 @@ RouteState parse_route_state(const nlohmann::json& entry) {
   route.is_subscriptions_route = entry.contains("hands_over") || route.target() == kHandoverUrl;
   route.replays = entry.contains("replays");
   route.every = duration_at(entry, "every");
+  route.path_hash = stored_name_at(entry, "name").path_hash;
   return route;
 }
 
@@ -82,6 +83,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
   nlohmann::json entry = json_object(
       {{"pattern", route.pattern.to_string()},
        {"name", route.name},
+       {"path_hash", std::uint64_t{route.path_hash}, route.path_hash != 0},
        {"error", state.last_error},
        {"relay", relay, relay != 0},
        {"ordered", true, route.ordering == Ordering::aggregate},
@@ -116,7 +118,9 @@ void require_valid_label(const std::string& label) {
 
 }  // namespace
 
-std::string RouteOptions::name() const { return pattern.to_string() + "=" + (label.empty() ? redact_url(url) : label); }
+std::string RouteOptions::name() const {
+  return pattern.to_string() + "=" + (label.empty() ? name_of_url(url) : label);
+}
 
 std::string RouteState::target() const { return name.substr(std::min(name.size(), pattern.to_string().size() + 1)); }
 
@@ -124,7 +128,7 @@ bool RouteState::goes_by(const std::string& text) const {
   const std::string own = pattern.to_string();
   const std::string url = text.starts_with(own + "=") ? text.substr(own.size() + 1) : text;
   return text == own || text == pattern.channel + ":" + pattern.topic || text == name || url == target() ||
-         redact_url(url) == target();
+         (name_of_url(url) == target() && hash_of_path(url) == path_hash);
 }
 
 void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(const std::string&)>& check_url) {
@@ -157,7 +161,8 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
                       0,
                       route.url == kHandoverUrl,
                       replays_from_store(route.url),
-                      route.policy.every.value_or(Duration{0})});
+                      route.policy.every.value_or(Duration{0}),
+                      route.label.empty() ? hash_of_path(route.url) : std::uint16_t{0}});
   return states;
 }
 

@@ -31,10 +31,7 @@
 
 #include "waybill/detail/silence_timer.hpp"
 #include "waybill/detail/text.hpp"
-#include "waybill/routing.hpp"
 #include "waybill/transport.hpp"
-
-extern char** environ;  // NOLINT: POSIX gives it no header of its own
 
 namespace waybill::detail {
 namespace {
@@ -329,21 +326,6 @@ class RunningPrograms {
 };
 
 }  // namespace
-
-std::vector<std::string> environment_with(const std::vector<std::string>& variables,
-                                          const std::vector<std::string>& inherited) {
-  const auto name_of = [](std::string_view entry) { return entry.substr(0, entry.find('=')); };
-  std::vector<std::string> all = variables;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const std::string_view name = name_of(*entry);
-    const auto admits = [&](const std::string& glob) { return glob_match(glob, name); };
-    const auto replaces = [&](const std::string& variable) { return name_of(variable) == name; };
-    if (std::any_of(inherited.begin(), inherited.end(), admits) &&
-        std::none_of(variables.begin(), variables.end(), replaces))
-      all.emplace_back(*entry);
-  }
-  return all;
-}
 
 std::vector<std::string> words_of(const std::string& text) {
   std::istringstream stream(text);

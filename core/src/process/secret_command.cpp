@@ -41,7 +41,7 @@ void check_secret_command(const std::string& option, const std::string& command)
 
 std::string run_secret_command(const std::string& option, const std::string& command, Duration limit) {
   check_secret_command(option, command);
-  RunResult run = run_program(words_of(command), environment_with({}, {"*"}), "", limit,
+  RunResult run = run_program(words_of(command), environment_with({}, {"*"}, true), "", limit,
                               {.bytes = kMaxSecretBytes + 1, .errors = false});
   if (run.start_error != 0)
     throw ConfigError(option + " does not start: " + std::generic_category().message(run.start_error));

@@ -21,6 +21,7 @@
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/masked_answer.hpp"
 
 namespace waybill {
 namespace {
@@ -364,6 +365,9 @@ void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Durat
 }
 
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
+  // Every failure of every transport passes here before flow control, the store, the log or a trace sees its reason.
+  if (outcome.kind != Outcome::Kind::not_attempted && outcome.kind != Outcome::Kind::delivered)
+    outcome.reason = detail::without_payload(outcome.reason, entry.event->event_payload);
   if (outcome.is_unreadable && entry.claim->settings.rejects_unreadable) outcome.kind = Outcome::Kind::rejected;
   leave_slot(entry, outcome, State::awaiting_predecessor, now);
   if (!is_untried(outcome)) delivery_time_average_.count_finished_delivery();

@@ -45,7 +45,7 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool i
   for (const RouteOptions& route : plan.served.routes)
     relay.routes.push_back({route.name(), route.pattern.to_string(), plan.worker_counts[relay.routes.size()],
                             route.event_types, false, traits_of_scheme(route.url).has_one_sender,
-                            replays_from_store(route.url)});
+                            replays_from_store(route.url), states_of({route}).front().path_hash});
   return relay;
 }
 

@@ -12,6 +12,7 @@
 
 #include "transaction.hpp"
 #include "waybill/delivery_policy.hpp"
+#include "waybill/redaction.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/url.hpp"
 
@@ -61,7 +62,8 @@ void store_configured_subscription(IEventRepository& store, const Subscription& 
   bool was_stored = false;
   const auto restate = [&](Subscription& stored) {
     was_stored = !stored.configured;
-    if (was_stored && stored.to != kUnknownDestination && redact_url(stored.to) != listed.to)
+    if (was_stored && stored.to != kUnknownDestination &&
+        url_for_managers(stored.to) != url_for_managers(subscription.to))
       throw ConfigError("subscription '" + listed.name + "': the store has one of that name that goes to " +
                         redact_url(stored.to) + ". Give the one in the configuration another name, or hand the " +
                         "backlog over with `waybill subscriptions change " + listed.name + " --to URL`");

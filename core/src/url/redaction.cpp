@@ -13,6 +13,7 @@
 #include "base/secret.hpp"
 #include "base/utf8.hpp"
 #include "url/database_url.hpp"
+#include "waybill/detail/hash.hpp"
 #include "waybill/options.hpp"
 #include "waybill/url.hpp"
 
@@ -219,16 +220,18 @@ void add_credentials(const UrlPieces& url, StringViews& secrets) {
   add_secret_values(url.text, secrets);
 }
 
-/// Hides the segments of a web address's path that look like tokens, as webhook URLs often have them. The option
-/// `hide_path` turns that off, or hides the whole path.
-void add_secret_path(const UrlPieces& url, StringViews& secrets) {
-  if (!url.has_web_scheme() || url.path.size() < 2) return;
-  std::string_view hide_path = "auto";
+/// Returns the value of the option, as it is written.
+std::string_view written_option(const UrlPieces& url, std::string_view name) {
   for (const std::string_view option : split_at_any_of(url.query, "&"))
-    if (const std::string_view key = text_before_any_of(option, "="); key == "hide_path")
-      hide_path = after_separator(option, key);
-  if (hide_path == "no") return;
-  if (hide_path != "auto") secrets.push_back(url.path.substr(1));  // A mistyped yes hides it too.
+    if (text_before_any_of(option, "=") == name) return after_separator(option, name);
+  return {};
+}
+
+/// Adds the segments of a web address's path that look like keys, or with `hide_path=yes` all of it.
+void add_secret_path(const UrlPieces& url, StringViews& secrets) {
+  const std::string_view hide_path = written_option(url, "hide_path");
+  if (!url.has_web_scheme() || url.path.size() < 2 || hide_path == "no") return;
+  if (!hide_path.empty() && hide_path != "auto") secrets.push_back(url.path.substr(1));  // Also for a mistyped yes.
   for (const std::string_view segment : split_at_any_of(url.path, "/"))
     if (looks_random(segment)) secrets.push_back(segment);
 }
@@ -272,7 +275,7 @@ std::string without_unknown_values(std::string_view text, std::span<const Option
   const auto is_known = [known](std::string_view key) {
     return std::any_of(known.begin(), known.end(), [key](const OptionSpec& spec) { return spec.name == key; });
   };
-  StringViews secrets = secrets_of_url(text);
+  StringViews secrets = hidden_parts_of_url(text);
   add_unknown_options(after_separator(text, text_before_any_of(text, "?")), is_known, secrets);
   // Without options, the scheme may be unknown too, as `tls://TOKEN@host` is.
   if (const UrlPieces url{text}; known.empty() && is_user_the_only_credential(url)) secrets.push_back(url.login);
@@ -293,6 +296,44 @@ std::vector<std::string_view> secrets_of_url(std::string_view text) {
   if (url.has_web_scheme()) add_unknown_options(url.query, is_shown, secrets);
   if (url.scheme == "exec") add_secrets_of_exec_arguments(url.path, secrets);
   return secrets;
+}
+
+std::vector<std::string_view> hidden_parts_of_url(std::string_view text) {
+  const UrlPieces url{text};
+  StringViews hidden = secrets_of_url(text);
+  if (url.has_web_scheme() && url.path.size() > 1 && written_option(url, "hide_path") != "no")
+    hidden.push_back(url.path.substr(1));
+  if (const std::string_view shape = written_option(url, "template"); !shape.empty()) hidden.push_back(shape);
+  return hidden;
+}
+
+std::string url_for_managers(std::string_view text) { return replace_secrets_with_stars(text, secrets_of_url(text)); }
+
+std::string name_of_url(std::string_view text) {
+  const std::string shown = redact_url(text);
+  const UrlPieces url{shown};
+  if (!url.has_web_scheme() || !url.has_authority) return shown;
+  const auto end = static_cast<std::size_t>(url.after_authority.data() - url.host.data());
+  std::string name = std::string{url.scheme}.append("://").append(url.host.data(), end);
+  return written_option(url, "hide_path") == "no" ? name.append(url.path) : name;
+}
+
+// Segments that look like keys are left out, so a webhook whose key is rotated stays the same destination. With its 16
+// bits, the hash does not give away a short key either.
+std::uint16_t hash_of_path(std::string_view text) {
+  const std::string shown = url_for_managers(text);
+  const UrlPieces url{shown};
+  if (!url.has_web_scheme() || url.path.size() < 2) return 0;
+  return static_cast<std::uint16_t>(detail::fnv1a(url.path) % 0xFFFFU + 1);
+}
+
+bool may_hold_secret(std::string_view name, std::string_view value) {
+  const auto has_secret = [](std::string_view line) {
+    return !hidden_parts_of_url(contains_text(line, "://") ? from_first_url(line) : line).empty();
+  };
+  const std::string lower = in_lower_case(name);
+  return is_secret_key(name) || lower.ends_with("header") || lower.ends_with("headers") || lower == "template" ||
+         std::ranges::any_of(split_at_any_of(value, "\n"), has_secret);
 }
 
 std::string_view from_first_url(std::string_view text) {
@@ -317,7 +358,7 @@ std::string without_secrets(std::string_view message) {
 }
 
 std::string redact_url(std::string_view text) {
-  return utf8::for_message(replace_secrets_with_stars(text, secrets_of_url(text)), kMaxUrlCharactersShown);
+  return utf8::for_message(replace_secrets_with_stars(text, hidden_parts_of_url(text)), kMaxUrlCharactersShown);
 }
 
 std::string redacted_with_unknown(const Url& url, std::span<const OptionSpec> known) {
@@ -330,7 +371,7 @@ std::string redact_bad_url(std::string_view text) {
 
 std::string Url::redacted() const {
   const std::string text = to_string();
-  return replace_secrets_with_stars(text, secrets_of_url(text));
+  return replace_secrets_with_stars(text, hidden_parts_of_url(text));
 }
 
 }  // namespace waybill

@@ -29,7 +29,7 @@ std::string without_password(const Url& store) {
 void take_arguments(std::span<char*> arguments) {
   saved_arguments().assign(arguments.begin(), arguments.end());
   for (char* argument : arguments)
-    for (const std::string_view secret : secrets_of_url(from_first_url(argument)))
+    for (const std::string_view secret : hidden_parts_of_url(from_first_url(argument)))
       std::fill_n(argument + (secret.data() - argument), secret.size(), '*');
   for (std::size_t at = 0; at < arguments.size(); ++at)
     for (const std::string flag : {"--header", "--bearer-token"}) {

@@ -10,8 +10,10 @@
 #include <optional>
 
 #include "daemon/reload.hpp"
+#include "waybill/detail/child_process.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
+#include "waybill/redaction.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -112,15 +114,28 @@ std::string expand_references(std::string_view text, const std::string& place, c
   return result.append(text);
 }
 
-void for_each_toml_string(toml::node& root, const std::function<void(toml::value<std::string>&)>& visit) {
-  for (std::vector<toml::node*> nodes{&root}; !nodes.empty();) {
-    toml::node* node = nodes.back();
+/// Keeps from programs each variable that gives a secret to `key`: to one such as `bearer_token`, or to a part of a URL
+/// that is never shown.
+void withhold_secret_variables(std::string_view key, std::string_view written, const std::string& expanded,
+                               const VariableResolver& variables) {
+  const std::string shown = may_hold_secret(key, "") ? "" : redact_url(expanded);
+  for (std::size_t at = written.find("${"); at != std::string_view::npos; at = written.find("${", at + 1))
+    if (const auto reference = reference_at(written.substr(at));
+        reference && may_hold_secret(key, expanded) && shown.find(variables.value(reference->name)) == shown.npos)
+      detail::withhold_from_programs(reference->name);
+}
+
+using TomlStringVisitor = std::function<void(std::string_view key, toml::value<std::string>&)>;
+
+void for_each_toml_string(std::string_view root_key, toml::node& root, const TomlStringVisitor& visit) {
+  for (std::vector<std::pair<std::string_view, toml::node*>> nodes{{root_key, &root}}; !nodes.empty();) {
+    const auto [key, node] = nodes.back();
     nodes.pop_back();
-    if (auto* text = node->as_string()) visit(*text);
+    if (auto* text = node->as_string()) visit(key, *text);
     if (toml::table* table = node->as_table())
-      for (auto&& entry : *table) nodes.push_back(&entry.second);
+      for (auto&& entry : *table) nodes.emplace_back(entry.first.str(), &entry.second);
     if (toml::array* list = node->as_array())
-      for (toml::node& item : *list) nodes.push_back(&item);
+      for (toml::node& item : *list) nodes.emplace_back(key, &item);
   }
 }
 
@@ -143,8 +158,10 @@ void expand_section(toml::table& table, std::string_view name, const std::string
         expand_section(*store.as_table(), key.str(), path, is_needed, variables);
     } else {
       try {
-        for_each_toml_string(node, [&](auto& text) {
-          text.get() = expand_references(text.get(), file_and_line_in(path, text), variables);
+        for_each_toml_string(key.str(), node, [&](std::string_view inner_key, auto& text) {
+          const std::string written = text.get();
+          text.get() = expand_references(written, file_and_line_in(path, text), variables);
+          withhold_secret_variables(inner_key, written, text.get(), variables);
         });
       } catch (const UnsetVariable&) {
         if (is_needed(name, key.str())) throw;
@@ -179,7 +196,7 @@ void expand_variables(toml::table& root, const std::string& path, const IsKeyNee
   }
   // The warning gives only the line and not the variable's name, because the text may be a password.
   const toml::node* first = nullptr;
-  for_each_toml_string(root, [&](toml::value<std::string>& text) {
+  for_each_toml_string("", root, [&](std::string_view /*key*/, toml::value<std::string>& text) {
     const std::string_view value = text.get();
     for (std::size_t at = value.find("${"); at != std::string_view::npos; at = value.find("${", at + 1))
       if (reference_at(value.substr(at)) && (first == nullptr || text.source().begin < first->source().begin))

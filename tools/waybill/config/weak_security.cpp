@@ -88,8 +88,8 @@ std::vector<Finding> find_security_weaknesses(std::string_view text) {
     found.url = Url::parse(text);
     if (found.url.scheme == "http" && (found.has_option("ca_file") || found.has_option("client_cert_file")))
       found.add("names a certificate, but is not encrypted", "write https://");
-    else if (found.has_option("ca_file") && skips_verification(found.url))
-      found.add("names a ca_file, but verify=no accepts any certificate", "leave verify out");
+    else if (skips_verification(found.url))
+      found.add("has verify=no, which accepts any certificate", "leave verify out, and name a ca_file if need be");
     if (kHasKafka && found.url.scheme == "kafka") check_kafka_security(found);
   } catch (const ConfigError&) {
     return found.findings;  // The error is reported when the URL is opened.

@@ -304,7 +304,8 @@ Action define_work(CLI::App& app, Session& session) {
   add_choice(app, "--format", arguments->format, "FORMAT", "cloudevents|event|payload",
              "the format of the program's standard input: cloudevents, event or payload");
   app.add_option("--env", arguments->env,
-                 "the environment variables that the program inherits: all (default), none, or names such as PATH,LC_*")
+                 "the environment variables that the program inherits: names such as PATH,LC_*, none, or all; by "
+                 "default all but Waybill's own secrets")
       ->type_name("NAMES");
   add_delivery_options(app, arguments->relay);
   add_timing_options(app, arguments->relay);

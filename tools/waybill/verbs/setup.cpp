@@ -236,7 +236,7 @@ class SetupJob {
       require_may_write_file(env_path_, options_.force);
       write_new_file(env_path_, secrets, 0600, options_.force);
     }
-    write_new_file(options_.config_path, text, 0644, options_.force);
+    write_new_file(options_.config_path, text, 0640, options_.force);
   }
 
   [[nodiscard]] std::vector<std::string> next_commands() const {

@@ -17,6 +17,7 @@
 #include "broker/client_support.hpp"
 #include "http/answer_text.hpp"
 #include "http/http_client.hpp"
+#include "waybill/detail/child_process.hpp"
 #include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/text_file.hpp"
@@ -179,6 +180,10 @@ void check_credential_options(const Settings& settings) {
           std::array{!settings.user.empty(), has_profile_option(options), options.text("metadata") != "no"}, true) > 1)
     throw ConfigError("name only one source of credentials: a user, a profile or metadata");
   if (has_profile_option(options)) (void)credentials_from_profile(options);
+  if (options.text("metadata") == "container") detail::withhold_from_programs("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+  if (settings.user.empty() && !has_profile_option(options) && !options.given("metadata"))
+    for (const char* variable : {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"})
+      detail::withhold_from_programs(variable);
 }
 
 Credentials fetch_credentials(const Settings& settings, const std::string& region, Duration timeout) try {

@@ -13,6 +13,7 @@
 
 #include "broker/client_support.hpp"
 #include "waybill/detail/error_marks.hpp"
+#include "waybill/detail/masked_answer.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/broker.hpp"
@@ -70,7 +71,9 @@ class Connector {
   [[nodiscard]] std::string with_broker_address(std::string_view reason) const {
     std::string hosts;
     for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();
-    return std::string{broker_.name} + " at " + hosts + ": " + printable_line(reason);
+    detail::MaskedAnswer answer(reason, false);  // A server that knows no logins may quote the one that it got.
+    answer.hide_secret(settings_.password);
+    return std::string{broker_.name} + " at " + hosts + ": " + printable_line(answer.masked());
   }
 
  private:

@@ -50,7 +50,9 @@ class ExecTransport final : public transports::SerialTransport {
       const std::string input = as_bytes ? binary->bytes : transports::encode_line(event, options_.format) + '\n';
       const Duration limit = std::min(options_.time_limit, budget);
       const detail::RunResult result = detail::run_program(
-          options_.command, detail::environment_with(variables_of(event, binary), options_.inherited), input, limit);
+          options_.command,
+          detail::environment_with(variables_of(event, binary), options_.inherited, options_.inherits_secrets), input,
+          limit);
       if (result.ended) return Outcome::not_attempted("the relay stopped before the program ended");
       return judge(result, limit);
     } catch (const InvalidEvent& error) {

@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "waybill/binary_body.hpp"
+#include "waybill/detail/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
 
@@ -66,7 +67,12 @@ std::vector<std::string> secrets_in_requests(const HttpOptions& options) {
   std::vector<std::string> secrets{options.token, password};
   if (!options.target.user.empty()) secrets.push_back(base64_encode(options.target.user + ":" + password));
   const std::string target = options.target.to_string();
-  std::vector<std::string_view> of_address = secrets_of_url(target);
+  std::vector<std::string_view> of_address = hidden_parts_of_url(target);
+  // A receiver may quote one segment of a hidden path. The shortest ones stay, or `/order` would blot out that word.
+  constexpr std::size_t kShortestKey = 7;
+  if (options.target.redacted().find("/***") != std::string::npos)
+    for (const std::string_view segment : detail::split_at('/', options.target.path))
+      if (segment.size() >= kShortestKey) of_address.push_back(segment);
   of_address.emplace_back(options.query);
   for (std::string_view secret : of_address)
     // The secret is split at `&` and at placeholders such as {topic}, because only the text between them is the same

@@ -26,7 +26,8 @@ constexpr std::array<OptionSpec, 27> kHttpOptions{{
     {"query", OptionType::text, "",
      "the query string to send to the receiver, as name=value&…; may hold placeholders such as {topic}"},
     {"hide_path", OptionType::choice, "auto",
-     "show the path as *** in logs, metrics and the dashboard; auto: only the parts that look like a secret",
+     "auto: only those who manage a subscription see its path, without parts that look like a key; yes: nobody does; "
+     "no: logs, metrics and all views show it",
      "auto|yes|no"},
     {"header", OptionType::text, "",
      "an additional header, as Name:value; may be repeated, and may hold placeholders such as {topic}"},

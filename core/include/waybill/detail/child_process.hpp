@@ -28,9 +28,13 @@ struct KeptOutput {
 [[nodiscard]] std::vector<std::string> words_of(const std::string& text);
 
 /// Builds a child's environment from `variables` (NAME=VALUE), and from those other variables of this process whose
-/// names match a glob of `inherited`.
+/// names match a glob of `inherited`. Unless `with_secrets` is set, the glob `*` leaves out Waybill's own secrets:
+/// those in its settings WAYBILL_* and OTEL_*, and the variables of withhold_from_programs().
 [[nodiscard]] std::vector<std::string> environment_with(const std::vector<std::string>& variables,
-                                                        const std::vector<std::string>& inherited);
+                                                        const std::vector<std::string>& inherited, bool with_secrets);
+
+/// Records that Waybill takes a secret from this variable. Thread-safe.
+void withhold_from_programs(const std::string& variable);
 
 /// Returns whether run_program() would find the program now, and has permission to run it.
 [[nodiscard]] bool is_program(const std::string& name);

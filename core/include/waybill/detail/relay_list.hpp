@@ -21,6 +21,7 @@ struct ListedRoute {
   bool stands_by{false};       ///< The relay takes none of its events, because another one sends them elsewhere.
   bool has_one_sender{false};  ///< Its subscribers connect to one relay, so it shares its events with no other route.
   bool republishes{false};     ///< While it stands by, it publishes what the other relay has delivered.
+  std::uint16_t path_hash{0};  ///< See hash_of_path().
 };
 
 /// The state of a source as its service last recorded it, a few seconds ago at most. See SourceStatus.

@@ -36,10 +36,11 @@ struct RouteState {
   /// So many events have expired by its max_age. save_routes() takes the number to add to the saved one.
   std::uint64_t expired{0};
   bool is_subscriptions_route{false};  ///< Its URL is kHandoverUrl, which a label would hide.
-  bool replays{false};  ///< Subscribers get its delivered events from the store, in the order of their delivery.
-  Duration every{0};    ///< It rests for so long between its rounds.
+  bool replays{false};         ///< Subscribers get its delivered events from the store, in the order of their delivery.
+  Duration every{0};           ///< It rests for so long between its rounds.
+  std::uint16_t path_hash{0};  ///< See hash_of_path(). It is 0 for a route with a label.
 
-  /// Returns the route's label, or else its URL without secrets.
+  /// Returns the route's label, or else name_of_url().
   [[nodiscard]] std::string target() const;
   /// Returns whether the text is its pattern, its label, its URL or its whole name.
   [[nodiscard]] bool goes_by(const std::string& text) const;

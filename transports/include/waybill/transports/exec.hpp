@@ -17,6 +17,8 @@ struct ExecOptions {
   LineFormat format{LineFormat::cloudevents};  ///< of the line on its standard input
   /// Which environment variables of this process the program gets: names, with * and ?. Empty: none.
   std::vector<std::string> inherited{"*"};
+  /// If false, `*` alone leaves out the variables from which Waybill takes secrets of its own.
+  bool inherits_secrets{false};
 };
 
 /// Exit status 0: delivered. 75 (EX_TEMPFAIL of sysexits.h), a signal or the time limit: tried again. Others as the
