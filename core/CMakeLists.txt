@@ -20,7 +20,7 @@ waybill_sources_in(waybill_core src/runner connection_pool drain_coordinator hea
   relay_runner runner shared_connections stop_on_signals subscription_runner)
 waybill_sources_in(waybill_core src/admin activity cause counts cures destination_problems explain_event failure_groups
   health holdups janitor late_cancel_detector losses manual_change replay route_commands search verdict late_retention
-  subscription_deliveries handover)
+  relay_view stalls subscription_deliveries handover)
 waybill_sources_in(waybill_core src/control known_sources operator_command_poller relay_conflicts relay_list
   route_history route_state source_notes standby)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
@@ -51,7 +51,7 @@ waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   verdict losses manual_change replay delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
   relay_runner route_setup shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
   /cause failure_groups /search drain_coordinator heartbeat relay_presence /expiry json_note late_cancel_detector route_commands /error /lease change_log
-  connection_pool late_retention subscription_deliveries handover age_limit masked_answer)
+  connection_pool late_retention subscription_deliveries handover age_limit masked_answer relay_view stalls)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/environment.cpp

@@ -2,7 +2,9 @@
 
 import contextlib
 import json
+import os
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -11,8 +13,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).parents[1] / "support"))
-from testkit import (LOG_OPTIONS, WAYBILL, Receiver, Server, changed, eventually, new_folder, run, sql,  # noqa: E402
-                     unique_name, waybill)
+from testkit import (LOG_OPTIONS, WAYBILL, Receiver, Server, Session, changed, eventually, new_folder,  # noqa: E402
+                     run, sql, unique_name, waybill)
 from testkit.prometheus import get, samples  # noqa: E402
 
 LEVELS = OK, WARNING, CRITICAL, UNKNOWN = "ok", "warning", "critical", "unknown"
@@ -127,6 +129,18 @@ class Shop(contextlib.ExitStack):
             sql(self.url, "UPDATE waybill_note SET value = ? WHERE name = ?", older, name)
         return self
 
+    def frozen(self):
+        """Stops the relay between two transactions, and dates its start back."""
+        self.until('"routes"')
+        with Session(self.url) as writer:
+            writer("BEGIN IMMEDIATE")
+            self.process.send_signal(signal.SIGSTOP)
+            os.waitpid(self.process.pid, os.WUNTRACED)
+            writer("UPDATE waybill_note SET value = json_set(value, '$[0].started', ?) WHERE name = 'relays'", ago(2))
+            writer("COMMIT")
+        self.process = None
+        return self
+
     def queued(self, minutes):
         return self.sql(f"UPDATE waybill_subscription_held SET queued = queued - {minutes * 60_000_000}")
 
@@ -161,6 +175,8 @@ ON_SQLITE = {
     "no relay for long": (CRITICAL, "oldest no_relay", None, lambda s: s.put(age=40)),
     "large backlog": (WARNING, "backlog no_relay", None, lambda s: s.put(10_000)),
     "killed relay": (WARNING, "relay_lost", None, lambda s: s.relay().end("kill")),
+    "frozen relay": (WARNING, "stalled", None, lambda s: s.relay().frozen().put(age=2)),
+    "frozen without work": (OK, "", None, lambda s: s.relay().frozen().put(age=-2)),
     "dead": (WARNING, "dead", True, lambda s: s.dead().relay()),
     "many dead": (CRITICAL, "dead", True, lambda s: s.dead(100).relay()),
     "blocked": (CRITICAL, "oldest dead blocked", True, lambda s: s.dead().put(age=40, aggregate_id="0").relay()),

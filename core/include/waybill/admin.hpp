@@ -209,7 +209,8 @@ struct CommandedDestination {
   std::string pattern{};  ///< The pattern is empty for a subscription.
   /// False if the destination was so already, or is not probed because an operator has paused it.
   bool changed{false};
-  bool down{false};               ///< A relay has reported it, or one of its endpoints, to be down.
+  /// A relay has reported it or one of its endpoints to be down, or a try has found events that waited for a retry.
+  bool down{false};
   std::optional<Pause> paused{};  ///< The operator's pause, as it is after the command.
 };
 

@@ -51,6 +51,7 @@ struct DestinationHealth {
   /// The last one that applies is the destination's status.
   enum class Status {
     up,
+    stalled,  ///< Events have waited for a minute, and none has arrived meanwhile. A problem says what is known.
     failing,  ///< It can be reached, but the last three or more events have failed, and none was delivered since.
     /// No relay is seen that would deliver to it. A RelayService is seen while it runs. A relay on a device, a short
     /// drain and a RelayRunner are seen only while they hold leases or work through a backlog.
@@ -59,7 +60,7 @@ struct DestinationHealth {
     paused,  ///< An operator has paused it, or Waybill has because of `pause_after`.
   };
   bool is_subscription{false};
-  std::string name{};  ///< The subscription's name, or the route's pattern and redacted URL.
+  std::string name{};  ///< The subscription's name, or the route's pattern and name or server.
   std::string key{};  ///< The key is the subscription's name or the route's pattern, by which it is paused and resumed.
   Status status{Status::up};
   std::uint64_t backlog{0};  ///< The unfinished events or deliveries, without the dead and the scheduled ones.
@@ -104,6 +105,7 @@ struct Problem {
     relay_failing,   ///< A relay runs, but its store keeps answering it with an error.
     suspect,         ///< One or two events have failed for a minute or more, and no other has arrived there since.
     retention,       ///< Finished events are still there long after they should have been purged or archived.
+    stalled,         ///< Events have been due for a minute, and the relay that is listed for them has touched none.
     not_due,         ///< The event is scheduled, or waits for its next attempt.
     behind,          ///< An earlier event of its aggregate has to go first, and is due.
     in_progress,     ///< A relay is delivering the event.

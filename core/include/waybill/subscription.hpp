@@ -167,6 +167,8 @@ struct SubscriptionStats {
   std::size_t endpoints_paused{0};
   std::vector<PausedEndpoint> endpoints{};  ///< Only the one that has been paused longest is listed.
   std::vector<EndpointLimit> limits{};      ///< Only the first is listed.
+  /// Deliveries have waited for a minute in which none has arrived: they keep failing, or nobody tries them.
+  bool is_stalled{false};
 };
 
 }  // namespace waybill

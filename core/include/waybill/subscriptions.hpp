@@ -33,7 +33,8 @@ class Subscriptions {
   /// earlier ones that `start` names. To tell them apart, a store's first subscription marks all its events, which
   /// takes time in proportion to their number. Creates missing tables. Throws ConfigError as require_valid() does.
   [[nodiscard]] bool add(const Subscription& subscription, SubscriptionStart start = {});
-  /// Applies `edit`, perhaps more than once. The name and the queue stay. Returns false if the name is unknown.
+  /// Applies `edit`, perhaps more than once. The name and the queue stay, and a new `to` makes the retrying
+  /// deliveries due with all their attempts. Returns false if the name is unknown.
   [[nodiscard]] bool change(std::string_view name, const std::function<void(Subscription&)>& edit);
   /// Lifts an operator's pause, and that of `pause_after`, whose event names `by`. Returns whether there was either.
   bool resume(std::string_view name, std::string_view by);

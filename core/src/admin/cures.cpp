@@ -79,6 +79,8 @@ class AdviceWriter {
         return "see its log, and start it again";
       case relay_failing:
         return "see its log, and what `waybill doctor` says with that relay's own account; it keeps trying";
+      case stalled:
+        return "see the relay's log and its disk; restart it if it is frozen";
       case suspect:
         return advice_for_suspect_destination();
       case relay_conflict:

@@ -28,7 +28,6 @@ using DestinationStatus = DestinationHealth::Status;
 
 constexpr Duration kLossReportPeriod = std::chrono::hours{24};
 constexpr Duration kOverdueBacklogAge = std::chrono::minutes{5};  // `check` warns from this age, unless told otherwise.
-constexpr Duration kSuspectAfter = std::chrono::minutes{1};       // A receiver that restarts is usually back by then.
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
 bool has_due_events(admin::StoreInspector& inspector) {
@@ -126,21 +125,47 @@ void add_subscription_blockages([[maybe_unused]] IEventRepository& store,
 /// `failing` only after three different events have failed, which may never happen with little traffic.
 void add_suspect_destinations(IEventRepository& store, Timestamp now, StoreHealth& health) {
   std::optional<StoredOutages> noted;
-  for (const auto* list : {&health.routes, &health.subscriptions})
-    for (const DestinationHealth& one : *list) {
-      if (one.status != DestinationStatus::up || age_of(one.oldest.value_or(now), now) < kSuspectAfter) continue;
+  for (auto* list : {&health.routes, &health.subscriptions})
+    for (DestinationHealth& one : *list) {
+      if (one.status > DestinationStatus::stalled || age_of(one.oldest.value_or(now), now) < admin::kStalledAfter)
+        continue;
       if (!noted) noted = edit_outages(store, [](StoredOutages& /*only read*/) {});
       const std::string key = one.is_subscription ? Outage::key_of_subscription(one.key)
                                                   : Outage::key_of_route(RoutePattern::parse(one.key));
       Timestamp since = now;
       for (const EndpointFailureRun& unit : stored_failure_runs(*noted, key)) since = std::min(since, unit.run.since);
-      if (now - since < kSuspectAfter) continue;
+      if (now - since < admin::kStalledAfter) continue;
+      one.status = DestinationStatus::stalled;
       Problem& problem = health.problems.emplace_back(Problem{Problem::Kind::suspect, one.name, one, since});
       (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
       problem.reason = one.state.last_error;
       problem.detail = (one.is_subscription ? "subscription " : "") + one.name + " has failed at the same events for " +
                        format_age(now - since) + (problem.reason.empty() ? "" : ": " + problem.reason);
     }
+}
+
+/// Adds `stalled` for the destinations at which nothing moves, unless another problem says why.
+void add_stalled_destinations(admin::StoreInspector& inspector, StoreHealth& health) {
+  const auto add = [&](const DestinationHealth& one, Timestamp since) {
+    const auto explains = [&](const Problem& other) {
+      return other.kind == Problem::Kind::relay_failing || concerns_destination(other, one);
+    };
+    if (std::ranges::any_of(health.problems, explains)) return;
+    Problem& problem = health.problems.emplace_back(Problem{Problem::Kind::stalled, one.name, one, since});
+    (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
+    problem.detail = "nothing moves for " + admin::destination_title(one) + ", though events have waited " +
+                     format_age(age_of(since, inspector.now()));
+  };
+  for (std::size_t at = 0; at < health.routes.size(); ++at) {
+    DestinationHealth& route = health.routes[at];
+    if (route.status != DestinationStatus::up || route.backlog == 0) continue;
+    if (const std::optional<Timestamp> since = inspector.stalled_since(inspector.routes()[at])) {
+      route.status = DestinationStatus::stalled;
+      add(route, *since);
+    }
+  }
+  for (const DestinationHealth& one : health.subscriptions)
+    if (one.status == DestinationStatus::stalled && one.oldest) add(one, *one.oldest);
 }
 
 void add_lost_and_failing_relays(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
@@ -172,16 +197,16 @@ void add_relay_conflicts(const std::vector<ListedRelay>& relays, std::vector<Pro
 }  // namespace
 
 std::string_view to_string(DestinationStatus status) noexcept {
-  constexpr std::array kNames{"up", "failing", "no_relay", "down", "paused"};
+  constexpr std::array kNames{"up", "stalled", "failing", "no_relay", "down", "paused"};
   return kNames[static_cast<std::size_t>(status)];
 }
 
 std::string_view to_string(Problem::Kind kind) noexcept {
   constexpr std::array kNames{
-      "no_relay",       "relay_lost", "down",          "paused",   "dead",      "source_failing", "source_lagging",
-      "relay_conflict", "blocked",    "stale_lease",   "no_route", "table",     "lost",           "failing",
-      "source_unread",  "overdue",    "relay_failing", "suspect",  "retention", "not_due",        "behind",
-      "in_progress",    "partition",  "rate",          "resting",  "queued"};
+      "no_relay",       "relay_lost",  "down",          "paused",   "dead",      "source_failing", "source_lagging",
+      "relay_conflict", "blocked",     "stale_lease",   "no_route", "table",     "lost",           "failing",
+      "source_unread",  "overdue",     "relay_failing", "suspect",  "retention", "stalled",        "not_due",
+      "behind",         "in_progress", "partition",     "rate",     "resting",   "queued"};
   static_assert(kNames.size() == static_cast<std::size_t>(Problem::Kind::queued) + 1);
   return kNames[static_cast<std::size_t>(kind)];
 }
@@ -193,6 +218,7 @@ std::string status_text(const DestinationHealth& destination) {
   if (const std::string& endpoint = destination.state.failing_endpoint; destination.state.failing_since)
     return "failing since " + format_short(*destination.state.failing_since) +
            (endpoint.empty() ? "" : " for " + endpoint);
+  if (destination.status == DestinationStatus::stalled) return "stalled";
   const unsigned percent = destination.state.success_percent.value_or(100);
   std::string text = percent == 100 ? "up" : "up, " + std::to_string(percent) + "% of attempts succeed";
   if (const auto& limits = destination.state.limits; !limits.empty() && limits.front().endpoint.empty())
@@ -226,6 +252,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   destination.oldest = one.oldest;
   destination.expired = one.expired;
   destination.scheduled = one.scheduled;
+  if (one.is_stalled) destination.status = DestinationStatus::stalled;
   return admin::with_derived_status(std::move(destination));
 }
 
@@ -312,6 +339,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   }
   add_subscription_blockages(store, inspector, health);
   add_suspect_destinations(store, now, health);
+  add_stalled_destinations(inspector, health);
   for (Problem& problem : overdue_problems(health, kOverdueBacklogAge, now))
     health.problems.push_back(std::move(problem));
   if (health.unroutable > 0U)

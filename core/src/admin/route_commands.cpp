@@ -112,6 +112,21 @@ void write_command_to_entry(const DestinationCommand& command, Timestamp now, co
   result.paused = pause_of_route(commands, route);
 }
 
+/// Makes the destination's retrying events due, without which a probe might find nothing to send. They get all their
+/// attempts anew, so that trying early costs them none. Returns whether there were any.
+bool make_retries_due(IEventRepository& store, const CommandedDestination& one) {
+  ChangeRequest request;
+  if (one.pattern.empty())
+    request.search.subscription = one.name;
+  else if (const auto routes = saved_routes(store);
+           routes && std::ranges::count(*routes, RoutePattern::parse(one.pattern), &RouteState::pattern) > 0)
+    request.search = make_search(store, {{"route", one.pattern}});
+  else
+    return false;
+  request.search.filter.dead = false;
+  return retry_events(store, request).changed > 0;
+}
+
 }  // namespace
 
 Subscription require_subscription(IEventRepository& store, const std::string& name) {
@@ -166,6 +181,8 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
     if (!one.pattern.empty() && command.kind == DestinationCommand::Kind::resume &&
         resume_destination(store, Outage::key_of_route(RoutePattern::parse(one.pattern)), command.by))
       one.changed = true;
+    if (command.kind == DestinationCommand::Kind::try_now && one.changed && make_retries_due(store, one))
+      one.down = true;
   }
   // Wait until every relay must have read the pause, even a worker that has claimed events in advance. Then no delivery
   // begins after the command has returned.

@@ -46,8 +46,8 @@ class VerdictBuilder {
     const std::vector<Problem> problems = problems_by_thresholds();
     using enum Problem::Kind;
     for (const Kind kind :
-         {down, failing, suspect, paused, blocked, overdue, stale_lease, no_route, no_relay, relay_lost, relay_failing,
-          relay_conflict, source_failing, source_lagging, source_unread, retention})
+         {down, failing, suspect, stalled, paused, blocked, overdue, stale_lease, no_route, no_relay, relay_lost,
+          relay_failing, relay_conflict, source_failing, source_lagging, source_unread, retention})
       measure_problems(problems, kind);
     measure_own_service(own);
     return {own.problem, worst_level(), std::move(measures_)};
@@ -189,7 +189,7 @@ class VerdictBuilder {
     const std::string_view name = to_string(worst.kind);
     if (worst.kind == Kind::down || worst.kind == Kind::failing)
       return add_duration_measure(name, worst.detail, age_since(worst.since), options_.down);
-    if (worst.kind == Kind::paused || worst.kind == Kind::suspect)
+    if (worst.kind == Kind::paused || worst.kind == Kind::suspect || worst.kind == Kind::stalled)
       return add_duration_measure(name, worst.detail, age_since(worst.since), {});
     // A failing source has no `since` in its first two seconds, in which it may still be connecting.
     const bool warns = worst.kind == Kind::relay_failing || worst.kind == Kind::retention ||

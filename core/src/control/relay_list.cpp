@@ -16,7 +16,6 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
-#include <map>
 #include <nlohmann/json.hpp>
 #include <random>
 #include <utility>
@@ -34,7 +33,6 @@ namespace {
 /// JSON with the running relays, which each renew their entry. Relays find those that they conflict with there.
 constexpr auto kRelaysNote = json_note("relays");
 constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kEntryRenewalInterval;
-constexpr std::size_t kMaxLeasesCounted = 10000;
 
 /// Opens the directory of the database file, or returns -1, as for a store without a file. The locks are not put on the
 /// file itself, because closing any descriptor of it would drop SQLite's own POSIX locks.
@@ -143,7 +141,7 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
     relay.ordering = order == "aggregate" ? Ordering::aggregate : Ordering::none;
   relay.is_dead = renewed ? is_relay_process_gone(entry) : is_relay_lock_gone(entry, file);
   relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kRelayLostAfter);
-  relay.seen = renewed.value_or(relay.running ? now : relay.started);
+  relay.seen = !renewed && relay.running ? now : renewed;
   return relay;
 }
 
@@ -183,30 +181,11 @@ nlohmann::json relay_entry(const ListedRelay& relay) {
   return entry;
 }
 
-void count_lease(const Event& event, Timestamp now, LeaseHolder& holder) {
-  const auto keep_earlier = [](std::optional<Timestamp>& kept, std::optional<Timestamp> time) {
-    if (time && (!kept || *time < *kept)) kept = time;
-  };
-  holder.owner = event.locked_by.value_or("");
-  ++holder.events;
-  if (event.lock_until && *event.lock_until <= now) ++holder.expired;
-  keep_earlier(holder.since, event.last_publish_time);
-  keep_earlier(holder.until, event.lock_until);
-}
-
 }  // namespace
 
 std::uint64_t ListedRelay::workers() const {
   std::uint64_t sum = 0;
   for (const ListedRoute& route : routes) sum += route.workers;
-  return sum;
-}
-
-std::uint64_t RelayList::leases_of(const ListedRelay& relay) const {
-  std::uint64_t sum = 0;
-  for (const LeaseHolder& holder : leases)  // Each of several workers adds its number to the name.
-    if (holder.owner.substr(0, relay.workers() > 1 ? holder.owner.rfind('/') : std::string::npos) == relay.owner)
-      sum += holder.events;
   return sum;
 }
 
@@ -216,24 +195,6 @@ std::vector<ListedRelay> listed_relays(IEventRepository& store) {
   const Timestamp now = store.now();
   for (const nlohmann::json& entry : kRelaysNote.read(store)) relays.push_back(parse_relay_entry(entry, file, now));
   return relays;
-}
-
-RelayList read_relay_list(IEventRepository& store) {
-  RelayList list{store.now(), listed_relays(store)};
-  EventFilter filter;
-  filter.statuses = {Status::in_progress};
-  Page page{.limit = 500, .after_id = {}, .payloads = false};
-  std::map<std::string, LeaseHolder> holders;
-  for (std::size_t seen = 0; !list.more_leases;) {
-    const std::vector<Event> events = store.query(filter, page);
-    for (const Event& event : events) count_lease(event, list.now, holders[event.locked_by.value_or("")]);
-    if (events.size() < page.limit) break;
-    page.after_id = events.back().id;
-    seen += events.size();
-    list.more_leases = seen > kMaxLeasesCounted;
-  }
-  for (auto& [owner, holder] : holders) list.leases.push_back(std::move(holder));
-  return list;
 }
 
 bool is_route_lock_held(const StoreTraits& store, const std::string& pattern) {

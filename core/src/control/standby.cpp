@@ -36,7 +36,7 @@ ListedRelay Standby::decide(ListedRelay own, const std::vector<ListedRelay>& lis
       const ListedRoute* theirs =
           other.id == own.id || other.is_dead ? nullptr : diverging_route(own, own.routes[at], other);
       if (theirs == nullptr) continue;
-      renewed = std::max(renewed.value_or(other.seen), other.seen);
+      renewed = std::max(renewed, std::optional(other.seen.value_or(other.started)));
       if (!other.running || !watch.holder.empty()) continue;
       watch.holder = describe_holder(other, *theirs);
       watch.is_replica = is_replica_of(own.routes[at], *theirs);

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "admin/holdups.hpp"
 #include "deliveries.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/owed_events.hpp"
@@ -187,6 +188,16 @@ std::map<Id, std::string> leased_deliveries(IEventRepository& store, std::string
   return {taken.begin(), taken.end()};
 }
 
+std::vector<BatchLease> leases_of_subscriptions(IEventRepository& store) {
+  return collect_in_read_txn<BatchLease>(store, [](Transaction& txn, std::vector<BatchLease>& found) {
+    txn.load_all_progress();
+    for (const SubscriptionDefinition& one : txn.catalog.all())
+      if (const SubscriptionProgress* progress = txn.progress(one.id))
+        for (const BatchLease& lease : progress->leases)
+          if (!lease.event_ids.empty()) found.push_back(lease);
+  });
+}
+
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
   return collect_in_read_txn<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
     const std::set<Id> ids = ids_with_held_deliveries(txn);
@@ -249,8 +260,10 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
   if (all.empty()) return all;
   set_scheduled_deliveries_apart(store_, all);
   const std::vector<Outage> paused = paused_destinations(store_);
+  const Timestamp now = store_.now();
   for (SubscriptionStats& one : all) {
     add_outage(paused, one);
+    one.is_stalled = admin::is_stalled(one, now);
     if (one.waiting + one.retrying > 0) continue;
     one.oldest.reset();
     // With nothing left to send, no probe will ever show that the destination is back, so don't report it as down.

@@ -23,6 +23,8 @@ struct SubscriptionHealth {
 /// Returns the ids of the events that relays have leased for this subscription, or for any subscription if `name` is
 /// empty. Each id maps to the name of one such subscription.
 [[nodiscard]] std::map<Id, std::string> leased_deliveries(IEventRepository& store, std::string_view name);
+/// Returns the leases under which relays hold deliveries, of all subscriptions.
+[[nodiscard]] std::vector<BatchLease> leases_of_subscriptions(IEventRepository& store);
 /// Returns the subscriptions that have deliveries which have failed or have to wait.
 [[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);
 

@@ -149,6 +149,7 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
   if (!any()) return false;
   Catalog catalog;
   bool found = false;
+  bool is_corrected = false;
   write_txn(store_, catalog, [&](Transaction& txn) {
     const SubscriptionDefinition* before = catalog.find(name);
     found = before != nullptr;
@@ -156,10 +157,15 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
     SubscriptionDefinition after = *before;
     edit(after.subscription);
     after.subscription.name = name;
+    is_corrected = after.subscription.to != before->subscription.to;
     if (after.subscription == before->subscription) return;
     require_valid(after.subscription);
     txn.save_definition(after);
   });
+  // The failures at the old address, or with the old credentials, say nothing about the new ones.
+  EventFilter retrying;
+  retrying.dead = false;
+  if (found && is_corrected) requeue(name, retrying);
   return found;
 }
 

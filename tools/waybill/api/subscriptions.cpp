@@ -88,14 +88,21 @@ StoreCounts current_subscription_counts(const Context& context) {
   });
 }
 
-/// Returns a subscription's JSON. It has counts only if the count at the time `counted` has included the subscription.
-nlohmann::ordered_json subscription_list_entry(const SubscriptionStats& one, Timestamp counted, const Caller& caller) {
-  const bool is_counted = counted != Timestamp{} && counted >= one.created;
-  nlohmann::ordered_json entry =
-      subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counted : SystemClock{}.now(),
-                        caller.may(Role::manage));
-  split_off_options(entry);
-  return entry;
+/// Returns the JSON of each subscription. One has counts only if the last count has included it.
+nlohmann::ordered_json subscription_entries(const Context& context, const StoreCounts& counts, const Caller& caller) {
+  auto list = nlohmann::ordered_json::array();
+  if (counts.subscriptions.empty()) return list;
+  const StoreHealth health = context.stores.use([&](IEventRepository& store) { return read_health(store, counts); });
+  for (const SubscriptionStats& one : counts.subscriptions) {
+    const bool is_counted = counts.time != Timestamp{} && counts.time >= one.created;
+    nlohmann::ordered_json entry =
+        subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counts.time : SystemClock{}.now(),
+                          caller.may(Role::manage));
+    split_off_options(entry);
+    entry["status"] = to_string(health.subscriptions[list.size()].status);
+    list.push_back(std::move(entry));
+  }
+  return list;
 }
 
 HttpResponse list_subscriptions(const Context& context, const Call& call) {
@@ -106,10 +113,7 @@ HttpResponse list_subscriptions(const Context& context, const Call& call) {
   StoreCounts counts = current_subscription_counts(context);
   const std::size_t total =
       query.empty() ? counts.subscriptions.size() : filter_sort_and_paginate(counts.subscriptions, listing);
-  auto list = nlohmann::ordered_json::array();
-  for (const SubscriptionStats& one : counts.subscriptions)
-    list.push_back(subscription_list_entry(one, counts.time, call.caller));
-  nlohmann::ordered_json answer{{"subscriptions", std::move(list)}};
+  nlohmann::ordered_json answer{{"subscriptions", subscription_entries(context, counts, call.caller)}};
   if (!query.empty()) answer["total"] = total;
   if (call.caller.may(Role::manage)) answer["allow_destination"] = context.destinations.globs();
   return object_response(answer);
@@ -120,13 +124,11 @@ Subscription subscription_of_call(const Context& context, const Call& call) {
 }
 
 HttpResponse show_subscription(const Context& context, const Call& call) {
-  const StoreCounts counts = current_subscription_counts(context);
-  for (const SubscriptionStats& one : counts.subscriptions)
-    if (one.subscription.name == call.arguments.front())
-      return object_response(subscription_list_entry(one, counts.time, call.caller));
+  StoreCounts counts = current_subscription_counts(context);
+  std::erase_if(counts.subscriptions, [&](const auto& one) { return one.subscription.name != call.arguments.front(); });
   // This refuses the name, unless the subscription has been added just now.
-  return object_response(
-      subscription_list_entry({.subscription = subscription_of_call(context, call)}, {}, call.caller));
+  if (counts.subscriptions.empty()) counts = {.subscriptions = {{.subscription = subscription_of_call(context, call)}}};
+  return object_response(subscription_entries(context, counts, call.caller).front());
 }
 
 /// Writes the subscription's name and `audited` to the audit log, and answers with the saved subscription.

@@ -49,8 +49,9 @@ void write_subscription_metrics(const std::vector<SubscriptionStats>& all, Times
       page.sample(static_cast<double>(limit.value),
                   {{"subscription", one.subscription.name}, {"endpoint", limit.endpoint}, {"reason", limit.reason}});
   gauge("waybill_subscription_failing",
-        "It is 1 once three different deliveries in a row to a subscription have failed, until one succeeds.",
-        [](const SubscriptionStats& one) { return one.failing_since ? 1 : 0; });
+        "It is 1 once three different deliveries in a row to a subscription have failed, or fewer have "
+        "for a minute, until one succeeds.",
+        [](const SubscriptionStats& one) { return one.failing_since || (one.is_stalled && one.retrying > 0) ? 1 : 0; });
   gauge("waybill_subscription_paused", "It is 1 while an operator has paused a subscription.",
         [](const SubscriptionStats& one) { return one.subscription.paused ? 1 : 0; });
   gauge("waybill_subscription_auto_paused",

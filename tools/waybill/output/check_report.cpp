@@ -37,8 +37,9 @@ std::string title_of(const Problem& problem) {
 }
 
 /// Returns a measure's part of the line. Because that line is short, only the worst of its problems gets detail and
-/// advice, and the others are just named.
+/// advice, and a few others are named.
 std::string check_measure_text(const HealthMeasure& measure, bool hides_details, const Session& session) {
+  constexpr std::size_t kMostOthersNamed = 3;
   std::string text = hides_details && measure.is_private ? measure.name : measure.text;
   if (measure.worst) {
     const Problem& worst = measure.problems[*measure.worst];
@@ -46,8 +47,11 @@ std::string check_measure_text(const HealthMeasure& measure, bool hides_details,
       text += ": " + title_of(worst);
     else if (const std::string cure = advice_for(worst, session); !cure.empty())
       text += " -> " + cure;
+    std::size_t others = 0;
     for (const Problem& one : measure.problems)
-      if (&one != &worst) text += "; also " + (one.destination ? measure.name + ": " + title_of(one) : one.name);
+      if (&one != &worst && ++others <= kMostOthersNamed)
+        text += "; also " + (one.destination ? measure.name + ": " + title_of(one) : one.name);
+    if (others > kMostOthersNamed) text += "; and " + std::to_string(others - kMostOthersNamed) + " more";
   }
   std::replace(text.begin(), text.end(), '|', '/');  // A bar would begin the performance data.
   return safe_text(text);

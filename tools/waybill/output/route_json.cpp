@@ -37,7 +37,7 @@ ordered_json relay_json(const ListedRelay& relay, const RelayList& list) {
                       {"started", relay.started},
                       {"routes", routes},
                       {"sources", sources},
-                      {"state", relay.running ? "running" : "lost"},
+                      {"state", state_of(relay)},
                       {"seen", relay.seen},
                       {"lease_s", std::chrono::duration<double>(relay.lease).count()},
                       {"write_once", relay.write_once},

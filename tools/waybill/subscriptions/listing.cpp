@@ -15,7 +15,8 @@ namespace {
 std::ptrdiff_t urgency_rank(const SubscriptionStats& one) {
   const bool is_paused = one.subscription.paused.has_value();
   const std::array troubles{!is_paused && (one.down_since || one.outage || one.endpoints_paused > 0),
-                            !is_paused && one.failing_since, one.dead > 0, is_paused, one.retrying > 0};
+                            !is_paused && (one.failing_since || one.is_stalled), one.dead > 0, is_paused,
+                            one.retrying > 0};
   return std::find(troubles.begin(), troubles.end(), true) - troubles.begin();
 }
 

@@ -121,8 +121,8 @@ void print_relays(const RelayList& relay_list) {
                {"STARTED"}}};
   for (const ListedRelay& relay : relay_list.relays) {
     table.add({relay.owner, std::to_string(relay.workers()), std::to_string(relay_list.leases_of(relay)),
-               std::string{relay.running ? "running" : "lost"} + (relay.write_once ? ", write-once" : ""),
-               relay.version, relay.host, std::to_string(relay.pid), format_short(relay.started)});
+               std::string{state_of(relay)} + (relay.write_once ? ", write-once" : ""), relay.version, relay.host,
+               std::to_string(relay.pid), format_short(relay.started)});
     for (const ListedRoute& route : relay.routes)
       table.add({"  " + route.name, std::to_string(route.workers), "", route.stands_by ? "stands by" : ""});
     for (const ListedSource& source : relay.sources) table.add({"  from " + source.name, "", "", source_state(source)});

@@ -180,7 +180,7 @@ class FindingCollector {
                    strict);
       add_problems(health.problems, "relays", {no_relay, relay_lost, relay_failing, relay_conflict},
                    counted(health.relays, "relay") + " listed as running", strict);
-      add_problems(health.problems, "held-up", {blocked, stale_lease, overdue}, "", strict);
+      add_problems(health.problems, "held-up", {blocked, stale_lease, stalled, overdue}, "", strict);
       add_problems(health.problems, "source", {source_failing, source_lagging, source_unread}, "", strict);
       add_problems(health.problems, "retention", {retention}, "", true);
     });

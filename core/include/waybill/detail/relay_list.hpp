@@ -49,7 +49,7 @@ struct ListedRelay {
   std::uint64_t pid{0};
   std::string version{};
   Timestamp started{};
-  Timestamp seen{};
+  std::optional<Timestamp> seen{};  ///< A SQLite store has no time for a relay that is lost or stalled.
   bool running{false};  ///< False if it ended without deregistering. It stays listed until another one starts.
   bool is_dead{false};  ///< Its process is known to have ended, and not merely silent.
   /// Where and under which name it would hold partitions.
@@ -57,13 +57,17 @@ struct ListedRelay {
   std::string partition_owner{};
   std::optional<Ordering> ordering{};  ///< An entry that an earlier release has left may lack it.
   std::string store_error{};           ///< The store keeps answering its rounds of delivery with this error.
+  bool is_stalled{false};  ///< It seems to run, but leaves due events untouched. Only read_relay_list() sets this.
 
   [[nodiscard]] std::uint64_t workers() const;
   /// Returns whether it runs and has routes. A process that only consumes is listed too, but delivers nothing.
   [[nodiscard]] bool delivers() const noexcept { return running && !routes.empty(); }
 };
 
-/// The events in progress that have the same `locked_by`.
+/// Returns `running`, `stalled` or `lost`.
+[[nodiscard]] const char* state_of(const ListedRelay& relay) noexcept;
+
+/// The events in progress that have the same `locked_by`, and the deliveries to subscriptions that it has taken.
 struct LeaseHolder {
   std::string owner{};
   std::uint64_t events{0};
