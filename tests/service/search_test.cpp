@@ -31,14 +31,70 @@ class Searching : public WatchedStore {
 
 }  // namespace
 
-TEST_CASE_METHOD(Searching, "a payload search covers only the newest 10,000 events that match the other filters") {
-  std::vector<NewEvent> events = make_events("e", 10'001);
-  for (const std::size_t at : {0U, 1U, 10'000U}) events[at].event_payload = R"({"customer":"Ada Lovelace"})";
+TEST_CASE_METHOD(Searching, "a payload search reaches every event, in both directions and beside other conditions") {
+  std::vector<NewEvent> events = make_events("e", 10'002);
+  for (const std::size_t at : {0U, 127U, 128U, 10'001U}) events[at].event_payload = R"({"customer":"Ada Lovelace"})";
   events[0].topic = "old";
   (void)plain->append(events);
-  CHECK(found({{"in_payload", "ada lo"}}) == Numbers{"e2", "e10001"});
+  CHECK(found({{"in_payload", "ada lo"}}) == Numbers{"e1", "e128", "e129", "e10002"});
   CHECK(found({{"in_payload", "ada lo"}, {"topic", "old"}}) == Numbers{"e1"});
+  CHECK(found({{"in_payload", "ada lo"}, {"event_no_like", "e12"}}) == Numbers{"e128", "e129"});
   CHECK(found({{"in_payload", "babbage"}}).empty());
+
+  const Search search = make_search(*store, {{"in_payload", "ada lo"}});
+  const FoundEvents newest = find_events(*store, search, {3, true, {}});
+  CHECK(numbers_of(newest.events) == Numbers{"e10002", "e129", "e128"});
+  const FoundEvents rest = find_events(*store, search, {3, true, newest.next});
+  CHECK(numbers_of(rest.events) == Numbers{"e1"});
+  CHECK_FALSE(rest.next);
+}
+
+TEST_CASE_METHOD(Searching,
+                 "a payload search that has read its 64 MiB has a next page, and commands go on to the end") {
+  std::vector<NewEvent> events = make_events("e", 140);
+  for (NewEvent& event : events) event.event_payload = R"(["Ada",")" + std::string(500'000, 'x') + R"("])";
+  (void)plain->append(events);
+  const Search search = make_search(*store, {{"in_payload", "ada"}});
+  const FoundEvents first = find_events(*store, search, {500, false, {}, false});
+  REQUIRE(first.events.size() < 140);
+  const FoundEvents second = find_events(*store, search, {500, false, first.next, false});
+  CHECK(first.events.size() + second.events.size() == 140);
+  CHECK_FALSE(second.next);
+
+  scan_search(*store, search, everything, visit_until(""));
+  CHECK(visited == 140);
+  scan_search(*store, search, everything, visit_until("e2"));
+  CHECK(visited == 2);
+  CHECK(cancel_events(*store, {.search = search}).changed == 140);
+}
+
+TEST_CASE_METHOD(Searching, "a payload search finds a text however JSON has escaped it") {
+  std::vector<NewEvent> events = make_events("e", 3);
+  events[0].event_payload = R"({"name":"张伟 😀","path":"a/b"})";
+  events[1].event_payload = R"({"name":"\u5f20\u4F1F \ud83d\ude00","path":"a\/b","said":"\"no\""})";
+  events[2].event_payload = R"({"name":"\\u5f20\\u4f1f"})";  // Its backslashes are escaped, and begin no escape.
+  (void)plain->append(events);
+  for (const char* text : {"张伟 😀", "A/B", R"("name":"张?)"})
+    CHECK(found({{"in_payload", text}}) == Numbers{"e1", "e2"});
+  CHECK(found({{"in_payload", R"(""no"")"}}) == Numbers{"e2"});
+  CHECK(found({{"in_payload", R"(a\/b)"}}) == Numbers{"e2"});
+}
+
+TEST_CASE_METHOD(Searching, "groups, retries and replays of deliveries take only the payloads that match") {
+  subscribe("audit");
+  std::vector<NewEvent> events = make_events("e", 3);
+  for (NewEvent& event : events) event.aggregate_id = event.event_no;
+  events[1].event_payload = R"({"customer":"Ada"})";
+  (void)plain->append(events);
+  reject_deliveries("audit", "no thanks");
+  Search search = make_search(*store, {{"in_payload", "ada"}, {"status", "dead"}});
+  search.with_deliveries = true;
+  CHECK(numbers_of(find_events(*store, search).events) == Numbers{"e2"});
+  CHECK(group_failures(*store, search, {.reason = true}).groups.at(0).count == 1);
+  CHECK(retry_events(*store, {.search = search}).changed == 1);
+  CHECK(found({{"subscription", "audit"}, {"status", "dead"}}) == Numbers{"e1", "e3"});
+  const ChangeRequest replay{.search = make_search(*store, {{"in_payload", "ada"}})};
+  CHECK(replay_events(*store, Subscriptions{*store}.find("audit").value(), replay) == 1);
 }
 
 TEST_CASE_METHOD(Searching, "a search for events accepts the statuses delivered and retrying") {

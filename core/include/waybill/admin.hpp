@@ -30,7 +30,11 @@ struct Search {
   /// If true, a search for dead events finds the dead deliveries of all subscriptions too, and a change by number
   /// includes the event's deliveries. A retry then covers all failed deliveries, dead or not.
   bool with_deliveries{false};
+  /// If set, it must accept the payload too. A search then reads the payload of every event that passes the rest.
+  std::function<bool(std::string_view payload)> payload_test{};
 
+  /// Returns whether the search has conditions that the store can't evaluate.
+  [[nodiscard]] bool has_tests() const noexcept { return !tests.empty() || payload_test; }
   /// Returns whether all `tests` accept the event.
   [[nodiscard]] bool passes(const EventSummary& event) const;
   /// Takes statuses with commas between them, or one of `dead`, `due`, `expired` and `waiting`.
@@ -89,9 +93,11 @@ struct FoundEvents {
   /// With Search::with_deliveries, it has handover_of() each event that has one, by event id.
   std::map<std::int64_t, Handover> handovers{};
 };
-/// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events have been read.
+/// Returns a page of at most a few hundred events. It ends early, perhaps empty, once a million events or 64 MiB
+/// of payloads have been searched. Only a page without `next` is the last.
 [[nodiscard]] FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page = {});
-/// Works like IEventRepository::scan(), also for a subscription. It leaves Search::passes() to the visitor.
+/// Works like IEventRepository::scan(), also for a subscription. It leaves Search::passes() to the visitor, but
+/// skips the events that Search::payload_test refuses, which do not count towards the page's limit.
 void scan_search(IEventRepository& store, const Search& search, Page page, const SummaryVisitor& visit);
 
 /// Returns the event's failure reason with a `*` for each id, number, time and mail address, so that it matches the

@@ -55,7 +55,7 @@ struct MissingEvent {
 };
 
 struct ReconcileRequest {
-  /// Selects by content, route or subscription. It must not select by status or by ids.
+  /// Selects by content, route or subscription. It must not select by status, ids or payload.
   Search search{};
   /// If true, all events but the cancelled ones are expected, because another program sends them.
   bool include_undelivered{false};

@@ -50,7 +50,7 @@ class ManualChange {
   ChangeResult run() {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
     if (!request_.dry_run && !is_one_of_many_subscriptions_ &&
-        (!subscription_.empty() || !request_.search.tests.empty() || change_ == ChangeKind::send)) {
+        (!subscription_.empty() || request_.search.has_tests() || change_ == ChangeKind::send)) {
       EventFilter none;
       none.ids.emplace();
       none.statuses = {Status::failed};
@@ -268,7 +268,7 @@ class ManualChange {
   void apply_by_search(Search search) {
     search.keep_only(changeable_statuses());
     const bool has_wrappers = !unreadable_message_events(search.filter, 1).empty();
-    const bool is_plain = !request_.dry_run && search.tests.empty() && subscription_.empty() &&
+    const bool is_plain = !request_.dry_run && !search.has_tests() && subscription_.empty() &&
                           change_ != ChangeKind::send && !has_wrappers;
     const std::size_t limit = is_plain && !request_.limit ? max_affected_events() : request_.limit.value_or(SIZE_MAX);
     if (is_plain && !may_cancel_too_late(search.filter)) {

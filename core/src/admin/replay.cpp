@@ -14,7 +14,7 @@ std::size_t replay_matching_events(IEventRepository& store, const Subscription& 
       filter.min_retry_count)
     search.set_subscription(store, subscription.name);
   Subscriptions subscriptions{store};
-  if (!dry_run && search.tests.empty() && search.subscription.empty())
+  if (!dry_run && !search.has_tests() && search.subscription.empty())
     return subscriptions.replay(subscription.name, filter);
   Page page{.limit = 200, .after_id = {}, .payloads = !subscription.wants.members.empty(), .max_bytes = 4U << 20U};
   std::size_t count = 0;

@@ -16,15 +16,15 @@
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/health.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill::admin {
 namespace {
 
 using Input = SearchTerm::Input;
 
-// These bounds keep each request short, and with it the database snapshot that it holds.
+// These bounds end a page, so that each request is short.
 constexpr std::size_t kMaxEventsSearched = 1'000'000;
-constexpr std::size_t kMaxPayloadsSearched = 10'000;
 constexpr std::size_t kMaxPayloadBytesSearched = std::size_t{64} << 20U;
 constexpr std::size_t kMaxPatternBytes = 4000;  // No failure reason has more bytes.
 
@@ -154,33 +154,15 @@ void set_deliveries_included(const Input& in) {
   (word == "include" ? in.search.with_deliveries : in.search.routes_only) = true;
 }
 
-void add_ids_with_payload(SubscriptionDeliveries& access, const Search& search, GlobMatcher& like,
-                          std::set<std::int64_t>& ids) {
-  Page page{.limit = 500, .newest_first = true, .after_id = {}, .max_bytes = kMaxPayloadBytesSearched / 16};
-  for (std::size_t count = 0, bytes = 0; count < kMaxPayloadsSearched && bytes < kMaxPayloadBytesSearched;) {
-    page.limit = std::min(page.limit, kMaxPayloadsSearched - count);
-    const std::vector<Event> events = query_by_search_filter(access, search, page);
-    for (const Event& event : events) {
-      bytes += event.event_payload.size();
-      if (like(event.event_payload)) ids.insert(event.id);
-    }
-    if (!is_full(page, events)) return;
-    count += events.size();
-    page.after_id = events.back().id;
-  }
-}
-
-/// No index helps with payloads, so only the newest events that the store's filter leaves are read. They are matched at
-/// once, and the test that is added to the search just accepts their ids.
+/// Producers differ in what they escape: Python writes ü as \u00fc, PHP writes / as \/, and a JSON column undoes both.
+/// So the pattern may match the payload as it is stored, or with its escapes decoded.
 void add_payload_pattern(const Input& in) {
-  GlobMatcher like(in.text, true);
-  std::set<std::int64_t> ids;
-  SubscriptionDeliveries access(in.store);
-  add_ids_with_payload(access, in.search, like, ids);
-  if (in.search.filter.dead == true || !in.search.filter.statuses.empty())
-    for (const std::string& name : failing_subscriptions(in.store, in.search))
-      add_ids_with_payload(access, {in.search.filter, {}, name}, like, ids);
-  in.search.tests.emplace_back([ids = std::move(ids)](const EventSummary& event) { return ids.contains(event.id); });
+  in.search.payload_test = [like = GlobMatcher(in.text, true)](std::string_view payload) mutable {
+    if (like(payload)) return true;
+    if (payload.find('\\') == std::string_view::npos || json_fault(payload)) return false;
+    // Valid JSON has backslashes only in its strings, so the whole text can be decoded like one string.
+    return like(json_unquote('"' + std::string{payload} + '"'));
+  };
 }
 
 // Each term has its HTTP parameter, its flag, the name of its value, its help text, and the function that adds it to a
@@ -239,15 +221,89 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      add_time_bound<&EventFilter::created_until>},
     {"min_retry_count", "--min-retries", "N", "failed at least N times", add_min_retries_condition},
     {"in_payload", "--in-payload", "TEXT",
-     "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", add_payload_pattern},
+     "text anywhere in the payload, also if JSON has escaped it; reads the payloads of all events that fit the rest",
+     add_payload_pattern},
 });
+
+/// Reads the payloads of events by their ids, in statements of bounded size. Thread-confined.
+class PayloadReader {
+ public:
+  PayloadReader(IEventRepository& store, bool newest_first) : store_(store), newest_first_(newest_first) {}
+
+  /// Returns the first few of the events that still exist, and removes from `ids` those that it has dealt with.
+  std::vector<Event> read_some(std::span<const std::int64_t>& ids) {
+    EventFilter filter;
+    auto part = ids.first(std::min(rows_, ids.size()));
+    filter.ids.emplace(part.begin(), part.end());
+    const Page page{part.size(), newest_first_, {}, true, kBytesAtOnce};
+    std::vector<Event> events = store_.query(filter, page);
+    auto end = part.end();
+    if (is_full(page, events)) end = std::find(part.begin(), end - 1, events.back().id) + 1;
+    ids = ids.subspan(static_cast<std::size_t>(end - part.begin()));
+    // A database server sends all rows that were asked for, whatever their size. So the sizes so far say how many.
+    std::size_t largest = 1;
+    for (const Event& event : events) largest = std::max(largest, event.event_payload.size());
+    rows_ = std::min({2 * rows_, kBytesAtOnce / largest + 1, kMostRows});
+    return events;
+  }
+
+ private:
+  static constexpr std::size_t kBytesAtOnce = std::size_t{4} << 20U;
+  static constexpr std::size_t kMostRows = 128;
+
+  IEventRepository& store_;
+  bool newest_first_;
+  std::size_t rows_{8};
+};
+
+void scan_summaries(SubscriptionDeliveries& access, const Search& search, Page page, const SummaryVisitor& visit) {
+  if (search.subscription.empty()) return access.store().scan(search.filter, page, visit);
+  scan_by_pages(page, visit, [&](const Page& part) { return query_by_search_filter(access, search, part); });
+}
+
+/// Works like find_matching_ids(), but ignores payloads, and looks at no more than `most` events.
+std::optional<std::int64_t> find_ids_by_summary(SubscriptionDeliveries& access, const Search& search, const Page& page,
+                                                std::size_t most, std::vector<std::int64_t>& ids) {
+  std::optional<std::int64_t> next;
+  std::size_t looked = 0;
+  scan_summaries(access, search, {most, page.newest_first, page.after_id, false}, [&](const EventSummary& event) {
+    if (search.passes(event)) ids.push_back(event.id);
+    if (++looked == most || ids.size() == page.limit) next = event.id;
+    return !next;
+  });
+  return next;
+}
+
+/// Works like find_matching_ids() for a search with a payload test. It takes turns between a stretch of summaries and
+/// the payloads of those that pass, so that no statement is long. The stretches grow, since many pages are full soon.
+std::optional<std::int64_t> find_ids_by_payload(SubscriptionDeliveries& access, const Search& search, const Page& page,
+                                                std::vector<std::int64_t>& ids) {
+  constexpr std::size_t kLongestStretch = 32'768;
+  PayloadReader payloads(access.store(), page.newest_first);
+  Page stretch{128, page.newest_first, page.after_id, false};
+  std::size_t bytes = 0;
+  for (std::size_t left = kMaxEventsSearched; left > 0;) {
+    std::vector<std::int64_t> candidates;
+    stretch.after_id = find_ids_by_summary(access, search, stretch, stretch.limit, candidates);
+    for (std::span<const std::int64_t> rest(candidates); !rest.empty();)
+      for (const Event& event : payloads.read_some(rest)) {
+        if (search.payload_test(event.event_payload)) ids.push_back(event.id);
+        bytes += event.event_payload.size();
+        if (ids.size() == page.limit || bytes >= kMaxPayloadBytesSearched) return event.id;
+      }
+    if (!stretch.after_id) break;
+    left -= stretch.limit;
+    stretch.limit = std::min({4 * stretch.limit, kLongestStretch, left});
+  }
+  return stretch.after_id;
+}
 
 /// Returns one page of a search. If the search has tests, it first scans the summaries for the ids that pass, and then
 /// reads only those events.
 FoundEvents find_without_merging_deliveries(SubscriptionDeliveries& access, const Search& search, const Page& page) {
   Search chosen{search.filter, {}, search.subscription};
   FoundEvents found;
-  if (!search.tests.empty()) found.next = find_matching_ids(access, search, page, chosen.filter.ids.emplace());
+  if (search.has_tests()) found.next = find_matching_ids(access, search, page, chosen.filter.ids.emplace());
   found.events = query_by_search_filter(access, chosen, page);
   if (is_full(page, found.events)) found.next = found.events.back().id;
   return found;
@@ -294,21 +350,24 @@ std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const 
 }
 
 void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const SummaryVisitor& visit) {
-  if (search.subscription.empty()) return access.store().scan(search.filter, page, visit);
-  scan_by_pages(page, visit, [&](const Page& part) { return query_by_search_filter(access, search, part); });
+  if (!search.payload_test) return scan_summaries(access, search, page, visit);
+  constexpr std::size_t kIdsAtOnce = 500;
+  Search chosen{search.filter, {}, search.subscription};
+  bool goes_on = true;
+  for (std::size_t left = page.limit; goes_on && left > 0; left -= chosen.filter.ids->size()) {
+    page.limit = std::min(left, kIdsAtOnce);
+    const std::optional<std::int64_t> next = find_ids_by_payload(access, search, page, chosen.filter.ids.emplace());
+    scan_summaries(access, chosen, page, [&](const EventSummary& event) { return goes_on = visit(event); });
+    if (!next) return;
+    page.after_id = next;
+  }
 }
 
 std::optional<std::int64_t> find_matching_ids(SubscriptionDeliveries& access, const Search& search, const Page& page,
                                               std::vector<std::int64_t>& ids) {
-  std::optional<std::int64_t> next;
-  std::size_t looked = 0;
+  if (search.payload_test) return find_ids_by_payload(access, search, page, ids);
   const std::size_t most = search.tests.empty() ? std::min(page.limit, kMaxEventsSearched) : kMaxEventsSearched;
-  scan_search(access, search, {most, page.newest_first, page.after_id, false}, [&](const EventSummary& event) {
-    if (search.passes(event)) ids.push_back(event.id);
-    if (++looked == most || ids.size() == page.limit) next = event.id;
-    return !next;
-  });
-  return next;
+  return find_ids_by_summary(access, search, page, most, ids);
 }
 
 }  // namespace waybill::admin

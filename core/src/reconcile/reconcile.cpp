@@ -27,6 +27,7 @@ void check_request(const ReconcileRequest& request) {
   const EventFilter& filter = request.search.filter;
   if (!filter.statuses.empty() || filter.dead || filter.due || filter.lease_expired || filter.ids)
     throw ConfigError("a reconciliation can't select events by status or by id");
+  if (request.search.payload_test) throw ConfigError("a reconciliation reads no payloads, so it can't select by them");
   if (request.grace < Duration{0} || request.kept_for.value_or(Duration{0}) < Duration{0})
     throw ConfigError("a reconciliation takes no negative duration");
   if (request.send_again && request.include_undelivered)

@@ -80,7 +80,7 @@ AbsentEventEvidence DeliveryPaths::evidence_for(const DeliveryPath& path) const 
           .has_route_and_subscription = path.has_route_and_subscription,
           .same_kind_has_arrived = arrived_event_kind_hashes_.contains(path.event_kind_hash),
           .same_route_has_arrived = routes_with_arrivals_.contains(path.route_index),
-          .is_selected_by_request = search.filter.topic || search.filter.event_type || !search.tests.empty() ||
+          .is_selected_by_request = search.filter.topic || search.filter.event_type || search.has_tests() ||
                                     !search.subscription.empty() || request_.include_undelivered,
           .is_on_only_compared_route = compared_routes_.size() == 1,
           .is_named_by_number = search.filter.event_no.has_value()};

@@ -139,7 +139,6 @@ Action define_reconcile(CLI::App& app, Session& session) {
   app.add_flag("--send-again", request.send_again, "queue the missing events for their route or subscription");
   add_count(app, "--limit", options->limit, "name at most N missing events; 0: all. Counts and --send-again cover all");
   add_filter_options(app, options->filter);
-  // --in-payload looks only at the newest events, so it would leave others out in silence.
   for (const char* flag : {"--status", "--deliveries", "--group", "--in-payload"})
     app.remove_option(app.get_option(flag));
   app.footer(kReconcileExamples);
