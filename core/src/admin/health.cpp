@@ -37,6 +37,11 @@ bool has_due_events(admin::StoreInspector& inspector) {
   });
 }
 
+std::string no_relay_detail(const Problem& problem) {
+  return std::string{"no relay is seen for the backlog of "} + (problem.is_sampled ? "at least " : "") +
+         admin::backlog_text(problem.events, problem.deliveries);
+}
+
 /// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them. If anything
 /// waits, it adds one problem for all of them. Not every relay is in the store's list of relays, so a destination also
 /// counts as served if leases or recent deliveries show that an unlisted one is at work.
@@ -67,8 +72,7 @@ void mark_destinations_without_relay(admin::StoreInspector& inspector, const Sto
     if (!inspector.does_unlisted_relay_serve(counts.subscriptions[at]))
       problem.deliveries += mark(health.subscriptions[at]);
   if (problem.events + problem.deliveries == 0) return;
-  problem.detail = std::string{"no relay is seen for the backlog of "} + (problem.is_sampled ? "at least " : "") +
-                   admin::backlog_text(problem.events, problem.deliveries);
+  problem.detail = no_relay_detail(problem);
   health.problems.push_back(std::move(problem));
 }
 
@@ -361,9 +365,18 @@ std::vector<Problem> explain_destination(const StoreHealth& health, const Destin
   std::vector<Problem> explanations;
   for (const auto* list : {&health.problems, &health.waits})
     for (const Problem& one : *list) {
-      const bool is_unserved = one.kind == Problem::Kind::no_relay && destination.status == DestinationStatus::no_relay;
-      if (concerns_destination(one, destination) || is_unserved || one.kind == Problem::Kind::table)
-        explanations.push_back(one);
+      if (concerns_destination(one, destination) || one.kind == Problem::Kind::table) explanations.push_back(one);
+      if (one.kind != Problem::Kind::no_relay || destination.status != DestinationStatus::no_relay) continue;
+      // The store has one such problem for all its destinations, so this one's share is taken from it.
+      Problem own{Problem::Kind::no_relay};
+      if (destination.is_subscription) {
+        own.deliveries = std::min(one.deliveries, destination.backlog);
+      } else {
+        own.events = std::min(one.events, destination.backlog);
+        own.is_sampled = one.is_sampled;
+      }
+      own.detail = no_relay_detail(own);
+      if (own.events + own.deliveries > 0) explanations.push_back(std::move(own));
     }
   return explanations;
 }

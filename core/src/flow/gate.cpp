@@ -326,8 +326,8 @@ Gate::Report Gate::report(Pass& pass, std::span<const Outcome> outcomes, Timesta
   return report;
 }
 
-// Updates the last error and the share of successes. `recent_failures` is a ring with one bit for each of the last 100
-// attempts, which is set for a failure.
+// Updates the last error and the share of successes. The two rings have one bit for each of the last 100 attempts. A
+// refusal for overload, such as HTTP 429, is neither a success nor a failure: it lowers the share, but is no news.
 Gate::Attempts Gate::Shared::count_attempts(std::span<const Outcome> outcomes, Timestamp store_time) {
   auto& recent = recent_failures;
   const bool had_no_failures = recent.none();
@@ -337,12 +337,14 @@ Gate::Attempts Gate::Shared::count_attempts(std::span<const Outcome> outcomes, T
       reported_state.last_error = outcome.reason;
       reported_state.last_error_time = store_time;
     }
-    if (!is_failed_attempt(outcome) && outcome.kind != Kind::delivered) continue;
-    recent[static_cast<std::size_t>(attempt_count++ % recent.size())] = is_failed_attempt(outcome);
+    if (!is_failed_attempt(outcome) && outcome.kind != Kind::delivered && !outcome.overloaded) continue;
+    const auto place = static_cast<std::size_t>(attempt_count++ % recent.size());
+    recent[place] = is_failed_attempt(outcome);
+    recent_successes[place] = outcome.kind == Kind::delivered;
     has_failed = has_failed || is_failed_attempt(outcome);
   }
   if (const auto attempts = static_cast<std::size_t>(std::min<std::uint64_t>(attempt_count, recent.size())))
-    reported_state.success_percent = static_cast<unsigned>(100 * (attempts - recent.count()) / attempts);
+    reported_state.success_percent = static_cast<unsigned>(100 * recent_successes.count() / attempts);
   if (std::exchange(is_reported_failing, whole().is_failing()) != whole().is_failing())
     return whole().is_failing() ? Attempts::failing : Attempts::recovered;
   return has_failed && had_no_failures ? Attempts::first_failure : Attempts::as_before;

@@ -50,8 +50,9 @@ struct Gate::Shared {
   // What has been reported so far, so that each change is reported once. Of `reported_state`, only the last error, the
   // share of successes and `has_ceased_failing` are kept here.
   DestinationState reported_state;
-  std::uint64_t attempt_count{0};  ///< Outcomes that found the destination unavailable are not counted.
+  std::uint64_t attempt_count{0};  ///< Outcomes that found the destination down are not counted.
   std::bitset<kRecentAttempts> recent_failures;
+  std::bitset<kRecentAttempts> recent_successes;
   Tally batch_tally;  ///< The batches that have succeeded or failed, from which OutageWatch learns of outages.
   std::uint64_t reported_outages{0};
   bool is_reported_down{false};
