@@ -82,14 +82,10 @@ async function searchByKeys(page) {
 async function changeFilterAndTap(page) {
   await page.evaluate(() => (location.hash = "#/events?status=dead"));
   await see(page, ".events tr", "GH-");
-  await page.getByRole("button", { name: /^Cancel all/ }).evaluate((button) => {
-    const field = document.querySelector("#filter-search");
-    field.value = "ISSUE gh-3? has";
-    field.dispatchEvent(new Event("change", { bubbles: true }));
-    button.click();
-  });
+  await page.locator("#filter-search").fill("ISSUE gh-3? has");
+  assert.ok(await page.getByRole("button", { name: /^Cancel all/ }).isDisabled());
+  await page.getByRole("button", { name: "Find" }).click();
   await page.waitForFunction(() => document.querySelectorAll(".events tbody tr").length === 4);
-  assert.equal(await page.locator("dialog").count(), 0);
   await page.getByRole("button", { name: /^Cancel all/ }).click();
   await see(page, "dialog", /search: ISSUE gh-3\? has.*Cancel 4 events/s);
   await page.keyboard.press("Escape");

@@ -5,7 +5,9 @@ import { after, before, test } from "node:test";
 import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
 import { cancelTooLate, flowOfEvents, oneAddressDown, oneAddressFailing } from "./flow.mjs";
+import * as mishaps from "./mishaps.mjs";
 import { night, slowStore } from "./night.mjs";
+import * as searching from "./searching.mjs";
 import { deadDelivery, manyCustomers, receiverThatStaysDown, subscriptionLife } from "./subscriptions.mjs";
 import {
   begin,
@@ -14,6 +16,7 @@ import {
   event,
   inspect,
   isLostConnection,
+  kPhone,
   kTokens,
   open,
   picture,
@@ -25,7 +28,6 @@ import {
 } from "./world.mjs";
 
 const backlog = () => JSON.parse(waybill("stats", ["--json"])).backlog;
-const kPhone = { viewport: { width: 375, height: 750 }, hasTouch: true, isMobile: true };
 
 before(async () => {
   waybill("init");
@@ -275,19 +277,35 @@ test("a receiver that stays down is shown as paused, and its event has the attem
 test("a dead delivery shows on its event's page and among the groups, and is retried there", deadDelivery);
 test("subscriptions are searched and paged, and an event that nobody got is not called delivered", manyCustomers);
 
+test("Export takes the search that has just been typed", searching.exportWhatIsTyped);
+test("a date can be typed over, and its link means the same in another zone", searching.timeRange);
+test("a filter stays open while it is edited on a phone", searching.filterStaysOpen);
+test("an empty list leads to an archived event, and to an aggregate by its id", searching.hintsOfEmptyList);
+test("a search of payloads that is not at its end says so, and goes on", searching.payloadSearchGoesOn);
+
+test("a double click resumes one subscription", mishaps.doubleClick);
+test("a finished event's page follows when it is sent again elsewhere", mishaps.sentAgainElsewhere);
+test("a route that gets 429 shows its limit and its refusals", mishaps.overloadedRoute);
+test("an event behind a dead one says so, and what to do", mishaps.behindDeadEvent);
+test("without a relay, a subscription's page counts its own backlog", mishaps.ownBacklogWithoutRelay);
+test("a token in any script gets an answer, and buttons go with their role", mishaps.tokensAndRoles);
+test("a new secret survives the loss of its answer", mishaps.lostSecret);
+test("the banner is in sight on a page that is scrolled down", mishaps.bannerInSight);
+test("the server's advice is given in Chinese", mishaps.adviceInChinese);
+
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");
   const old = await open("");
   await see(page, ".figure", "Backlog");
   await see(old, ".figure", "Backlog");
+  await server.stop();
+  await see(page, "#banner", "The server does not answer");
+  await see(old, "#banner", "The server does not answer");
   await old.route("**/session", async (route) => {
     const response = await route.fetch().catch(() => undefined);
     if (response) await route.fulfill({ response, json: { ...(await response.json()), version: "next" } });
     else await route.abort("connectionrefused");
   });
-  await server.stop();
-  await see(page, "#banner", "The server does not answer");
-  await see(old, "#banner", "The server does not answer");
   await inspect(page, "away");
   put([event(300)]);
   const loaded = old.waitForEvent("load");

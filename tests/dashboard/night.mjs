@@ -99,7 +99,7 @@ function startRelay(context, { url }) {
 async function reasonsOfEvents(page) {
   await explains(page, "S1", /Route order=shop: It is not due yetDue in 23 h/);
   await explains(page, "R1", /It is not due yet: HTTP 500.*Next try in/);
-  await explains(page, "D2", /blocked behind D1 of its aggregate: HTTP 422.*Retry D1…/);
+  await explains(page, "D2", /blocked behind D1 of its aggregate, which is dead: HTTP 422.*Retry D1…/);
   await page.locator(".reasons").getByRole("link", { name: "D1" }).click();
   await says(page, /It is dead.*refused it for good/);
   await explains(page, "G1", /The route gone=.* is down for .*can't start.*install the program/);

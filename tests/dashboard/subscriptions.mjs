@@ -38,7 +38,7 @@ async function addOne(page, to) {
 async function lookAsOthers() {
   const page = await open("#/subscriptions", { token: kTokens.operate, viewport: { width: 390, height: 800 } });
   await see(page, ".subscriptions tr", "bill.*, <b>");
-  assert.equal(await page.locator("main button").count(), 0);
+  assert.deepEqual(await page.locator("main button").allTextContents(), ["Find"]);
   await page.evaluate(() => (location.hash = "#/event/E900"));
   await see(page, ".reasons li", "The subscription billing is paused");
   await picture(page, "deliveries-phone");

@@ -24,6 +24,8 @@ export const kTokens = {
   "operate,manage": "a-token-for-the-night",
 };
 
+export const kPhone = { viewport: { width: 375, height: 750 }, hasTouch: true, isMobile: true };
+
 export const folder = mkdtempSync(join(tmpdir(), "waybill-dashboard."));
 mkdirSync(WAYBILL_SCREENSHOTS, { recursive: true });
 writeFileSync(
@@ -60,12 +62,13 @@ export const event = (number, more = {}) => ({
 export class Server {
   port = 0;
 
-  constructor(store = "sqlite:events.db") {
+  constructor(store = "sqlite:events.db", tokens = "tokens") {
     this.store = store;
+    this.tokens = tokens;
   }
 
   async start() {
-    const words = ["serve", "--store", this.store, "--listen", `127.0.0.1:${this.port}`, "--tokens", "tokens"];
+    const words = ["serve", "--store", this.store, "--listen", `127.0.0.1:${this.port}`, "--tokens", this.tokens];
     words.push("--allow-destination", "http://127.0.0.1:*");
     this.process = spawn(WAYBILL_COMMAND, words, { cwd: folder, stdio: ["ignore", "ignore", "pipe"] });
     for await (const line of createInterface(this.process.stderr)) {
@@ -82,6 +85,19 @@ export class Server {
     this.process.kill("SIGTERM");
     await ended;
   }
+}
+
+let stores = 0;
+
+/** A new store with its server, for one test. */
+export async function ownStore(context, tokens) {
+  const server = new Server(`sqlite:own-${++stores}.db`, tokens);
+  const waybill = (words, input, status) => run(WAYBILL_COMMAND, words, { WAYBILL_STORE: server.store }, input, status);
+  const put = (events) => waybill(["put"], events.map((event) => JSON.stringify(event) + "\n").join(""));
+  waybill(["init"]);
+  await server.start();
+  context.after(() => server.stop());
+  return { server, waybill, put };
 }
 
 export const server = new Server();
@@ -124,8 +140,8 @@ export async function close(page) {
 export const see = (page, selector, text) => page.locator(selector).filter({ hasText: text }).first().waitFor();
 
 /** Keeps a picture for people. Nothing may stand out to the right. */
-export async function picture(page, name) {
-  await page.screenshot({ path: join(WAYBILL_SCREENSHOTS, `${name}.png`), fullPage: true });
+export async function picture(page, name, { fullPage = true } = {}) {
+  await page.screenshot({ path: join(WAYBILL_SCREENSHOTS, `${name}.png`), fullPage });
   const { wide, room } = await page.evaluate(() => ({ wide: document.documentElement.scrollWidth, room: innerWidth }));
   assert.ok(wide <= room, `${name} is ${wide} wide and has ${room}`);
 }

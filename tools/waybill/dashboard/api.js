@@ -33,14 +33,28 @@ export const token = {
 };
 
 export async function openSession(signal) {
-  session = await ask("session", { signal });
+  try {
+    session = await ask("session", { signal });
+  } catch (error) {
+    if (error.status === 403) session = undefined; // The token has lost its last role.
+    throw error;
+  }
+}
+
+/** As it stands when it is no encoding: typed by hand. */
+export function decode(text) {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
 }
 
 /** A link may bring the token, as #token=…: the fragment is not sent to any server. It does not stay in the address. */
 export function takeTokenFromAddress() {
   const found = /^#token=(.+)$/.exec(location.hash);
   if (!found) return;
-  token.set(decodeURIComponent(found[1]));
+  token.set(decode(found[1]));
   history.replaceState(null, "", location.pathname + location.search);
 }
 
@@ -49,6 +63,10 @@ function exactNumber(key, value, context) {
   const exact = typeof value !== "number" || !context?.source || JSON.stringify(value) === context.source;
   return exact || !JSON.rawJSON ? value : JSON.rawJSON(context.source);
 }
+
+/** A header holds bytes, and no control characters. Given anything else, fetch() fails as if the server were away. */
+const headerValue = (text) =>
+  Array.from(new TextEncoder().encode(text.replace(/\p{Cc}/gu, "?")), (byte) => String.fromCharCode(byte)).join("");
 
 /**
  * Throws ApiError; AbortError when `signal` says so.
@@ -61,7 +79,7 @@ export async function ask(path, { query = {}, body, method, signal, patient, bea
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
   const address = `api/v1/${path}` + (given.length ? "?" + new URLSearchParams(given) : "");
   // A proxy that asks for a password needs the Authorization header for itself.
-  const headers = bearer ? { "Waybill-Token": bearer } : {};
+  const headers = bearer ? { "Waybill-Token": headerValue(bearer) } : {};
   if (body) headers["Content-Type"] = "application/json";
   const late = AbortSignal.timeout(body || patient ? kLongestChange : kLongest);
   let response;

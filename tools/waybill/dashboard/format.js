@@ -38,6 +38,9 @@ const isUtc = () => moments.resolvedOptions().timeZone === "UTC";
 /** Returns the value of a field for a date and a time in RFC 3339, or null if it is none. */
 export const typedTime = (text) => new Date(isUtc() && /T[\d:.]+$/.test(text) ? `${text}Z` : text).toJSON();
 
+/** Returns what such a field shows for a time, without seconds if they are 0. */
+export const fieldTime = (time) => moment(time).replace(" ", "T").replace(/:00$/, "");
+
 const kZone = new Intl.DateTimeFormat("en", { timeZoneName: "shortOffset" });
 
 /** The browser's zone, as it was then: UTC+8. */

@@ -1,6 +1,6 @@
 // The page: which view is open, who asks, and the loop that keeps it true.
 
-import { ApiError, ask, openSession, session, takeTokenFromAddress, token } from "./api.js";
+import { ApiError, ask, decode, openSession, session, takeTokenFromAddress, token } from "./api.js";
 import { destinationView } from "./destination.js";
 import { h, setText, visible } from "./dom.js";
 import { eventView } from "./event.js";
@@ -22,22 +22,12 @@ let view;
 let running = new AbortController();
 let wake = () => {};
 let heard; // when the server last answered
-let wasAway = false;
 
 /** Says what was done, and looks at once. */
 function tell(text) {
   setText(part("notice"), text);
   setTimeout(() => part("notice").textContent === text && setText(part("notice"), ""), kNotice);
   wake();
-}
-
-/** As it stands when it is no encoding: typed by hand. */
-function decode(text) {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 function viewOfAddress() {
@@ -74,16 +64,16 @@ function pause(ms) {
 
 const shown = () => new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
 
-/** After an outage another server may answer, to which these files don't belong. */
+/** Asked at every look: the token's roles may have changed, or another server may answer, with files of its own. */
 async function greet(signal) {
-  const known = session?.version;
+  const known = session;
   await openSession(signal);
-  wasAway = false;
-  if (known && known !== session.version) location.reload();
+  if (known && known.version !== session.version) location.reload();
+  else if (known && JSON.stringify(known) !== JSON.stringify(session)) show(viewOfAddress());
 }
 
 async function look(signal) {
-  if (!session || wasAway) await greet(signal);
+  await greet(signal);
   if (!view) show(viewOfAddress());
   const stats = await ask("stats", { signal });
   setDead(stats);
@@ -95,7 +85,6 @@ async function look(signal) {
 function tellTrouble(error) {
   if (!(error instanceof ApiError)) console.error(error); // a fault of this page: it goes on, but says so
   const isAway = [0, 502, 504].includes(error.status);
-  wasAway ||= isAway;
   const since = heard ? t("as_of", { time: clockTime(heard) }) : "";
   setText(part("banner"), isAway ? `${t("away")} ${since}` : t("refused", { message: error.message }));
 }
@@ -156,6 +145,11 @@ function askForToken(refusal) {
   input.focus();
 }
 
+function ignore(event) {
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault(); // the address says which view is open
   part("content").focus();
@@ -165,6 +159,8 @@ addEventListener("hashchange", () => {
   open();
   if (document.activeElement === document.body) part("content").focus();
 });
+// The first click may have moved the rows or opened a dialog, so the second of a double click would hit another button.
+addEventListener("click", (event) => event.detail > 1 && event.target.closest("button") && ignore(event), true);
 addEventListener("keydown", onKey);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", open);
 takeTokenFromAddress();

@@ -1,5 +1,6 @@
 // The texts of the page in each of its languages. {n} and the like are filled in; "one|many" goes by {n}.
 
+import { kChineseAdvice } from "./advice_texts.js";
 import { kReasonTexts } from "./reason_texts.js";
 import { kSubscriptionTexts } from "./subscription_texts.js";
 
@@ -24,8 +25,8 @@ const kTexts = {
   away: ["The server does not answer; trying again.", "服务器没有响应，正在重试。"],
   refused: ["The server says: {message}", "服务器提示：{message}"],
   no_answer: [
-    "The server did not answer. Look at the events before you try again.",
-    "服务器没有响应。请先查看事件状态，再重试。",
+    "The server did not answer, but may have done what you asked.",
+    "服务器没有响应，但操作可能已经完成。",
   ],
   as_of: ["As of {time}.", "截至 {time}。"],
   token_title: ["Who are you?", "请验证身份"],
@@ -283,14 +284,24 @@ const kTexts = {
   find: ["Find", "查询"],
   search_hint: ["number, type, reason… (press /)", "编号、类型、原因…（按 /）"],
   in_payload: ["Payload contains", "载荷包含"],
-  in_payload_hint: ["among the newest 10,000", "限最新 10,000 个"],
   name_hint: ["prefix or glob*", "前缀或通配符 *"],
   more_filters: ["More filters", "更多条件"],
   remove: ["Remove {name}", "移除 {name}"],
   searching: ["Searching…", "正在查询…"],
-  none_so_far: [
-    'None among a million events; the next page searches on. A value in "quotes" is looked up faster.',
-    '已查询一百万个事件，未找到；下一页将继续查询。带 "引号" 的精确值查询更快。',
+  not_at_end: ["The search is not at its end: the next page searches on.", "查询尚未结束：下一页将继续查询。"],
+  not_applied: ["Press Find to apply the filter.", "请点击“查询”以应用筛选条件。"],
+  aggregate_hint: ["TYPE/ID or /ID", "类型/ID 或 /ID"],
+  hint_id: [
+    "Without a slash, an aggregate is a type. For an id, search for {link}.",
+    "不带斜杠的聚合表示类型。如需按 ID 查找，请查询 {link}。",
+  ],
+  hint_archive: [
+    "Lists leave out the archive. To open an archived event, search for its whole number.",
+    "列表不包含归档。如需打开已归档的事件，请查询其完整编号。",
+  ],
+  hint_archived: [
+    "Lists leave out the archive. An archived event opens by its whole number: {link}.",
+    "列表不包含归档。已归档的事件可按完整编号打开：{link}。",
   ],
   failures: ["Failures", "失败"],
   no_failed: ["No failed event fits.", "没有符合条件的失败事件。"],
@@ -428,6 +439,12 @@ export function phrase(key, values = {}) {
 
 /** @type {(key: string, values?: object) => string} */
 export const t = (key, values) => phrase(key, values).join("");
+
+/**
+ * The server gives advice in English. What this page does not know stays so.
+ * @type {(advice: string) => string}
+ */
+export const adviceText = (advice) => (language === "zh" && kChineseAdvice.get(advice)) || advice;
 
 /** Returns a text like "1 event and 2 deliveries". */
 export const amount = (events, deliveries) =>

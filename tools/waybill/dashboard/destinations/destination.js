@@ -19,7 +19,7 @@ import { count, t } from "./texts.js";
  * @typedef {{cause: string, events: number, last: string}} Cause
  * @typedef {import("./routes.js").Route & {reasons: import("./reasons.js").Reason[], rate?: string,
  *   delivered_per_minute: number, causes: Cause[], attempts: Attempt[], counted_at: string,
- *   scheduled: number}} Destination
+ *   scheduled: number, limits?: import("./routes.js").Limit[]}} Destination
  * @typedef {{subscriptions: Subscription[], allow_destination?: string[]}} Subscriptions
  * @typedef {{state: import("./routes.js").Route, subscription?: Subscription, allowed: string[]}} Head
  */
@@ -61,6 +61,18 @@ function headOf(/** @type {Destination} */ destination, /** @type {Subscriptions
   return { state: { ...destination, ...unshown }, subscription, allowed: all?.allow_destination ?? [] };
 }
 
+/**
+ * Returns the rate that holds now, and a remark. A destination that refuses too much gets less than its setting allows.
+ * @type {(destination: Destination) => [string, string]}
+ */
+function rateOf({ rate, limits = [] }) {
+  const learned = limits.filter((one) => one.per_second !== undefined);
+  if (learned.length === 0) return [rate ?? t("no_limit"), ""];
+  const whole = learned.find((one) => !one.endpoint);
+  const text = whole ? t("n_a_second", { n: whole.per_second }) : t("limit_by_address");
+  return [text, t(rate ? "limit_below" : "limit_learned", { rate })];
+}
+
 /** @param {Record<string, string>} query names the destination */
 function tiles(query) {
   const backlog = figure("backlog", toAddress("events", { ...query, status: "waiting" }));
@@ -73,7 +85,7 @@ function tiles(query) {
   const set = (destination, deadOnes = 0) => {
     backlog.set(count(destination.backlog), destination.scheduled ? t("scheduled", { n: destination.scheduled }) : "");
     delivered.set(count(destination.delivered_per_minute), t(query.route ? "per_minute" : "in_a_minute"));
-    limit.set(destination.rate ?? t("no_limit"));
+    limit.set(...rateOf(destination));
     dead.set(count(deadOnes), "", deadOnes > 0 ? "bad" : "");
   };
   return { element: h("dl", { class: "figures" }, shown), set };

@@ -53,6 +53,10 @@ export const kReasonTexts = {
     "{what} has blocked events, the first behind {event}",
     "{what}有事件被阻塞，第一个排在 {event} 之后",
   ],
+  problem_behind_dead: [
+    "{what} has blocked events, the first behind {event}, which is dead",
+    "{what}有事件被阻塞，第一个排在死信事件 {event} 之后",
+  ],
   problem_stale_lease: ["{what} waits for {holder}, which seems to be gone", "{what}正在等待似已失联的 {holder}"],
   problem_overdue: ["{what} has events that wait long", "{what}有事件等待过久"],
   problem_no_route: ["Events have no route", "有事件没有匹配的路由"],
@@ -68,6 +72,10 @@ export const kReasonTexts = {
   reason_no_relay: ["No relay is seen that would deliver it", "未发现可投递它的 relay"],
   reason_dead: ["It is dead, and is tried again only by hand", "已成为死信，需人工重试"],
   reason_blocked: ["It is blocked behind {event} of its aggregate", "被同一聚合中的 {event} 阻塞"],
+  reason_behind_dead: [
+    "It is blocked behind {event} of its aggregate, which is dead",
+    "被同一聚合中的死信事件 {event} 阻塞",
+  ],
   reason_stale_lease: ["It is held by {holder}, which seems to be gone", "被似已失联的 {holder} 持有"],
   reason_no_route: ["No route takes it", "没有匹配的路由"],
   reason_not_due: ["It is not due yet", "尚未到期"],
@@ -77,7 +85,7 @@ export const kReasonTexts = {
   reason_queued: ["It is due, and waits for its turn", "已到期，正在排队"],
   earlier_event: ["an earlier event", "较早事件"],
 
-  // The server words a cure in English. Other languages keep its {advice} and its first {command}.
+  // The server words a cure in English. Other languages keep its first {command}, and translate its {advice}.
   cure: ["What to do: ", "处理方法："],
   cure_no_relay: ["{cure}", "请启动 `waybill relay`，除非已有定时运行的 relay。"],
   cure_relay_lost: ["{cure}", "它未正常退出。请查看其日志并重新启动。"],
@@ -99,6 +107,10 @@ export const kReasonTexts = {
     "请启动读取它的 relay 或消费者。若已不再使用，请用 consume 的 --forget 让存储忘记它。",
   ],
   cure_blocked: ["{cure}", "让该事件立即到期，或将其取消，其后的事件即可继续。{command}"],
+  cure_behind_dead: [
+    "nothing of this aggregate moves until you retry or cancel the dead event",
+    "请重试或取消该死信事件，否则此聚合的后续事件不会投递。",
+  ],
   cure_stale_lease: ["{cure}", "租约到期后将由其他 relay 接手；缩短 --lease 可减少此类等待。"],
   cure_retention: ["{cure}", "如有错误，请先修复；否则请启动执行维护任务的 relay，或查看其日志。维护任务会持续重试。"],
   cure_overdue: ["{cure}", "请查看这些事件等待的原因。{command}"],
@@ -144,6 +156,10 @@ export const kReasonTexts = {
   limit_timeouts: ["Limited to {n} at once: requests time out", "并发已降至 {n}：请求超时"],
   limit_outage: ["Limited to {n} at once: more load brought it down", "并发已降至 {n}：更高的负载曾使其中断"],
   no_limit: ["none", "无"],
+  n_a_second: ["{n}/s", "{n}/秒"],
+  limit_learned: ["learned from its refusals", "根据对方的拒绝自动调整"],
+  limit_below: ["learned from its refusals; {rate} is set", "根据对方的拒绝自动调整；设定值为 {rate}"],
+  limit_by_address: ["by address", "按地址"],
   its_events: ["Its events", "它的事件"],
   recent_causes: ["Recent failures by cause", "近期失败（按原因）"],
   all_failures: ["All that are failed or dead now, in groups", "按分组查看当前全部失败和死信"],

@@ -8,7 +8,7 @@ import { lasting, relative } from "./format.js";
 import { orderAtOnce, waitingFor } from "./routes.js";
 import { resume } from "./subscription_actions.js";
 import { liveList } from "./table.js";
-import { amount, hasText, phrase, t } from "./texts.js";
+import { adviceText, amount, hasText, phrase, t } from "./texts.js";
 
 /**
  * @typedef {{kind: string, fault: boolean, name: string, since: ?string, until?: string, events: number,
@@ -36,8 +36,13 @@ const kPageOfKind = {
 /** @type {(href: string, text: unknown, key: string) => HTMLElement} */
 const link = (href, text, key) => h("a", { href, "data-key": `${key} ${href}` }, text);
 
+/** A blocker that is not dead has a time at which it is tried. */
+const isBehindDead = (/** @type {Reason} */ { kind, until }) => kind === "blocked" && !until;
+
 /** Returns the key of the headline's text, which is missing for a kind that this page does not know. */
-function headlineOf(/** @type {Reason} */ { kind, subscription }, /** @type {Place} */ { event }) {
+function headlineOf(/** @type {Reason} */ reason, /** @type {Place} */ { event }) {
+  const { subscription } = reason;
+  const kind = isBehindDead(reason) ? "behind_dead" : reason.kind;
   if (event === undefined && kind === "dead" && subscription) return "problem_dead_deliveries";
   return [event !== undefined && `reason_${kind}`, `problem_${kind}`].find(hasText);
 }
@@ -81,12 +86,15 @@ function extent(/** @type {Reason} */ one, /** @type {Place} */ { event }) {
  * backticks. A name that has one of its own leaves the text as it is.
  * @type {(reason: Reason, hasButtons: boolean) => unknown[]}
  */
-function cureOf({ kind, cure, advice, event_no = "", pattern = "" }, hasButtons) {
+function cureOf(reason, hasButtons) {
+  const { kind, cure, event_no = "", pattern = "" } = reason;
+  const advice = adviceText(reason.advice ?? "");
   if (!cure) return [];
+  if (hasButtons && isBehindDead(reason)) return [t("cure"), t("cure_behind_dead")];
   if (hasButtons) return advice ? [t("cure"), advice] : [];
   if ((event_no + pattern).includes("`")) return [t("cure"), cure];
   const command = /`[^`]*`/.exec(cure)?.[0] ?? "";
-  const text = hasText(`cure_${kind}`) ? t(`cure_${kind}`, { cure, advice, command }) : cure;
+  const text = hasText(`cure_${kind}`) ? t(`cure_${kind}`, { cure, advice, command }) : adviceText(cure);
   return [t("cure"), ...text.split("`").map((part, at) => (at % 2 ? h("code", { class: "code" }, part) : part))];
 }
 

@@ -87,7 +87,7 @@ export function confirmChange(verb, target, done, group) {
     isFinal && !subscription && [h("label", { for: "reason" }, t("reason_why")), reason],
   ];
   const { back, fail } = openDialog(t(`${verb}_title`), content, go, submit);
-  // A tap on a button also leaves a field of the filter, and then the question would be about the list before.
+  // After the browser's Back, the question would be about a list that is no longer shown.
   addEventListener("hashchange", () => back.click(), { once: true });
   let most = 0;
 

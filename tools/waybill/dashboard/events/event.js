@@ -160,13 +160,8 @@ function content(event, cures, done) {
   ];
 }
 
-export function eventView(number, tell) {
+export function eventView(number, done) {
   let shown = "";
-  let isFinal = false;
-  const done = (text) => {
-    isFinal = false; // The event may have been sent again.
-    tell(text);
-  };
   const state = h("p", { class: "outlook" });
   const why = reasonList("event_reasons", { done, event: number });
   const rest = h("div");
@@ -176,7 +171,6 @@ export function eventView(number, tell) {
     titleKind: "code",
     element,
     async refresh(stats, signal) {
-      if (isFinal) return tick(element); // the payload may be large
       let answer;
       try {
         answer = await ask("event", { query: { event_no: number }, signal });
@@ -190,8 +184,6 @@ export function eventView(number, tell) {
       // Reasons change more often than the event, and drawing that anew folds its payload.
       const { reasons, ...event } = answer;
       why.set(reasons);
-      // A replay opens finished deliveries again.
-      isFinal = !event.deliveries && !event.handover && isFinished(event);
       const cures = curesOf(event.event_no, reasons);
       const text = JSON.stringify([event, cures]);
       if (text === shown) return tick(rest);

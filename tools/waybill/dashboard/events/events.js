@@ -9,8 +9,8 @@ import { relative, tick } from "./format.js";
 import { groupsOf } from "./groups.js";
 import { repeatedSearch } from "./repeat.js";
 import { badge, shownState } from "./status.js";
-import { replaceRows } from "./table.js";
-import { count, t } from "./texts.js";
+import { drawer, replaceRows } from "./table.js";
+import { count, phrase, t } from "./texts.js";
 
 const kRows = 50;
 const kRest = 4; // A search is repeated after so many times as long as it took.
@@ -126,23 +126,25 @@ function targetOf(filter, chosen, events) {
   return { event_no: [...chosen], subscription, deliveries: dead ? "exclude" : undefined };
 }
 
-function actions(filter, chosen, listed, done) {
+function actions(filter, { chosen, listed, isEdited }, done) {
   const isWhole = Object.keys(filter).length === 0; // all there are: not by one click
   const confirm = (verb) => confirmChange(verb, targetOf(filter, chosen(), listed()), done);
   const button = (verb) => [verb, h("button", { type: "button", onclick: () => confirm(verb) })];
   const buttons = Object.fromEntries(verbsOf(filter).map(button));
-  const still = h("span", { class: "faint" }, t("stands_still"));
+  const remark = h("span", { class: "faint" });
   const set = () => {
     const n = chosen().size;
-    still.hidden = n === 0;
+    // "All that fit" must never mean another filter than the one in the form.
+    const isStale = isEdited();
+    setText(remark, n > 0 ? t("stands_still") : isStale ? t("not_applied") : "");
     for (const [verb, element] of Object.entries(buttons)) {
       setText(element, n > 0 ? t(`${verb}_chosen`, { n }) : t(`${verb}_all`));
-      element.disabled = n === 0 && (isWhole || listed().length === 0);
+      element.disabled = n === 0 && (isWhole || isStale || listed().length === 0);
       element.title = n === 0 && isWhole ? t("choose_first") : "";
     }
   };
   set();
-  return { elements: [...Object.values(buttons), still], set };
+  return { elements: [...Object.values(buttons), remark], set };
 }
 
 /** Reads the page that the address names, and links to its neighbours. `before` is read against the list's order. */
@@ -166,10 +168,24 @@ function pager(page, first, { after, before }) {
   return { element: h("nav", { class: "pages", "aria-label": t("pages") }, start, previous, next), read };
 }
 
+/** Says where else to look, after a search has found nothing. */
+function hints(page, values, { archived }) {
+  const { aggregate } = values;
+  const line = (key, href, name) => h("p", { class: "faint wrap" }, phrase(key, { link: h("a", { href }, name) }));
+  const number = values.event_no ?? values.event_no_like ?? values.search;
+  const byId = `/${aggregate}`;
+  return [
+    aggregate && !aggregate.includes("/") && line("hint_id", toAddress(page, { ...values, aggregate: byId }), byId),
+    archived > 0 && page === "events" && line(number ? "hint_archived" : "hint_archive", eventAddress(number), number),
+  ].filter(Boolean);
+}
+
 export function eventsView(page, values, done) {
   const { title, none, status } = kLists[page];
   const first = without(values, "after", "before");
-  const filter = filterOf(status ? { ...values, status } : values);
+  const filterFor = (shown) => shown && filterOf(status ? { ...shown, status } : shown);
+  const filter = filterFor(values);
+  const form = filterForm(page, first, status, () => bar?.set());
   const changed = (text) => {
     rows.clear();
     search.forget();
@@ -181,7 +197,11 @@ export function eventsView(page, values, done) {
   const groups = status && groupsOf({ page, values: first, filter, done: changed, wake: () => done("") });
   const rows = table(() => bar?.set());
   const listed = () => found?.events ?? [];
-  const bar = may("operate") ? actions(filter, () => rows.chosen, listed, changed) : undefined;
+  const list = { chosen: () => rows.chosen, listed, isEdited: form.isEdited };
+  const bar = may("operate") ? actions(filter, list, changed) : undefined;
+  const exporter = exportButton(() => filterFor(form.apply()), done);
+  const elsewhere = h("div", { class: "hints" });
+  const drawHints = drawer(elsewhere, (stats) => h("div", {}, hints(page, first, stats)));
   const nothing = h("p", { class: "faint" }, t("searching"));
   const pages = pager(page, first, values);
   const help = page === "dead" && h("span", { class: "faint wide aside" }, t("dead_help"));
@@ -191,26 +211,28 @@ export function eventsView(page, values, done) {
     element: h(
       "div",
       { class: `list-${page}` },
-      filterForm(page, first, status),
+      form.element,
       groups?.element,
-      h("div", { class: "buttons bar" }, bar?.elements, exportButton(filter, done), help),
+      h("div", { class: "buttons bar" }, bar?.elements, exporter, help),
       search.element,
       rows.element,
       nothing,
+      elsewhere,
       pages.element,
     ),
     async refresh(stats, signal) {
       // On a busy store rows would move away under the hand that chooses.
       if (rows.chosen.size > 0) return tick(rows.element);
       const explain = () =>
-        setText(nothing, t(found.more ? "none_so_far" : groups?.hasDeliveries() ? "only_deliveries" : none));
+        setText(nothing, t(found.more ? "not_at_end" : groups?.hasDeliveries() ? "only_deliveries" : none));
       await search.run(async () => {
         found = await pages.read(filter, signal);
         explain();
       });
       if (!found) return;
-      nothing.hidden = found.events.length > 0;
-      rows.element.hidden = !nothing.hidden;
+      rows.element.hidden = found.events.length === 0;
+      nothing.hidden = found.more ? found.events.length === kRows : !rows.element.hidden;
+      drawHints(rows.element.hidden ? [{ archived: stats.archived }] : []);
       rows.set(found.events);
       bar?.set();
       await groups?.refresh(signal);

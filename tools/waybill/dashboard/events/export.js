@@ -31,9 +31,14 @@ async function save(filter, told) {
   return t(after === null ? "export_done" : "export_cut", { n });
 }
 
-/** @type {(filter: object, done: (text: string) => void) => HTMLElement} */
-export function exportButton(filter, done) {
+/**
+ * `apply` returns the filter that the form shows at the click, if it is valid.
+ * @type {(apply: () => object | undefined, done: (text: string) => void) => HTMLElement}
+ */
+export function exportButton(apply, done) {
   const onclick = async () => {
+    const filter = apply();
+    if (!filter) return;
     button.disabled = true;
     done(await save(filter, (n) => setText(button, t("changed_so_far", { n }))).catch(troubleOf));
     setText(button, t("export"));

@@ -2,7 +2,7 @@
 
 import { ask, session } from "./api.js";
 import { h } from "./dom.js";
-import { typedTime } from "./format.js";
+import { fieldTime, typedTime } from "./format.js";
 import { kStatuses } from "./status.js";
 import { t } from "./texts.js";
 
@@ -15,7 +15,8 @@ const kSuggested = ["search", "event_type", "topic", "publish_channel", "aggrega
 const kStates = [...kStatuses, "waiting", "dead", "due", "expired"];
 const kAges = ["from_15m", "from_1h", "from_1d", "until_1h", "until_1d", "until_7d", "between"];
 const kOrders = ["newest", "oldest"];
-const kOfView = ["age", "from", "until", "after", "before", "order", "by"];
+const kTimes = ["from", "until"]; // The address has them in UTC, so that a link means the same in every zone.
+const kOfView = ["age", ...kTimes, "after", "before", "order", "by"];
 
 /** @type {(values: Values, ...names: string[]) => Values} */
 export const without = (values, ...names) =>
@@ -61,6 +62,10 @@ export function filterOf(values) {
  * @type {(name: string, values: Values) => {text: string, of: string[]}}
  */
 function shownIn(name, values) {
+  if (kTimes.includes(name)) {
+    const time = typedTime(values[name] ?? "");
+    return { text: time ? fieldTime(time) : "", of: [name] };
+  }
   // An event's link names type and id apart, as either may hold a slash.
   if (name === "aggregate" && values.aggregate_type && values.aggregate_id)
     return { text: `${values.aggregate_type}/${values.aggregate_id}`, of: ["aggregate_type", "aggregate_id"] };
@@ -70,6 +75,7 @@ function shownIn(name, values) {
 
 /** @type {(name: string, text: string) => Values} */
 function typedIn(name, text) {
+  if (kTimes.includes(name)) return { [name]: typedTime(text) ?? "" };
   if (name === "reason") return { reason_like: text };
   if (!kNames.includes(name) && !kKeys.includes(name)) return { [name]: text };
   const exact = /^"(.+)"$/.exec(text)?.[1] ?? (kKeys.includes(name) && !/[*?]/.test(text) && text);
@@ -121,34 +127,57 @@ function chips(page, values) {
   });
 }
 
-/** @type {(page: string, form: HTMLFormElement, values: Values) => void} */
-function submit(page, form, values) {
+/**
+ * Returns the values of the address that stands for what the form shows now.
+ * @type {(form: HTMLFormElement, values: Values) => Values}
+ */
+function typedValues(form, values) {
   let next = values;
   for (const [name, value] of new FormData(form)) {
     const { text, of } = shownIn(name, values);
     if (value !== text) next = { ...without(next, ...of), ...typedIn(name, String(value).trim()) };
   }
-  location.hash = toAddress(page, next.order === kOrders[0] ? without(next, "order") : next);
+  return next.order === kOrders[0] ? without(next, "order") : without(next);
+}
+
+/** @type {(name: string, values: Values) => HTMLElement} */
+function textField(name, values) {
+  const plain = { type: "search", spellcheck: "false", autocapitalize: "off", autocomplete: "off" };
+  const list = kSuggested.includes(name) && `suggested-${name}`;
+  const placeholder = ["search", "aggregate"].includes(name)
+    ? t(`${name}_hint`)
+    : kNames.includes(name) && t("name_hint");
+  return field(name, h("input", { ...plain, list, placeholder, value: shownIn(name, values).text }));
 }
 
 /**
- * `values`: of the first page. `status`: the one that the page stands for, if it does.
- * @type {(page: string, values: Values, status?: string) => HTMLElement}
+ * A phone has other use for the space, so there an empty filter is folded, unless the one that it replaces is open.
+ * @type {(page: string, values: Values) => boolean}
  */
-export function filterForm(page, values, status) {
+const isUnfolded = (page, values) =>
+  !matchMedia("(max-width: 760px)").matches ||
+  Object.keys(without(values, "route", "group", "subscription", "by")).length > 0 ||
+  document.querySelector(`.list-${page} .filters[open]`) !== null;
+
+/**
+ * Applying the filter draws the view anew. So what is typed applies only with Enter or Find: if leaving a field did it,
+ * the next field or button would be replaced under the hand. `apply` returns the values, unless a field is invalid.
+ * @param {string} page
+ * @param {Values} values of the first page
+ * @param {string | undefined} status the one that the page stands for, if it does
+ * @param {() => void} onedit
+ */
+export function filterForm(page, values, status, onedit) {
   const suggested = suggestions(status ?? values.status);
-  const plain = { type: "search", spellcheck: "false", autocapitalize: "off", autocomplete: "off" };
-  const text = (/** @type {string} */ name) => {
-    const list = kSuggested.includes(name) && `suggested-${name}`;
-    const placeholder = ["search", "in_payload"].includes(name)
-      ? t(`${name}_hint`)
-      : kNames.includes(name) && t("name_hint");
-    return field(name, h("input", { ...plain, list, placeholder, value: shownIn(name, values).text }));
-  };
-  const time = (/** @type {string} */ name) => field(name, h("input", { type: "datetime-local", value: values[name] }));
+  const text = (/** @type {string} */ name) => textField(name, values);
+  const time = (/** @type {string} */ name) =>
+    field(name, h("input", { type: "datetime-local", value: shownIn(name, values).text }));
   // On pages with groups above the list, the rarer fields are hidden until they are asked for.
   const rare = ["event_no", ...kKeys, ...(session.payloads ? ["in_payload"] : [])];
-  const isShort = Boolean(status) && ![...rare, "age", "order"].some((name) => shownIn(name, values).text);
+  const isShort =
+    Boolean(status) &&
+    ![...rare, "age", "order"].some((name) => shownIn(name, values).text) &&
+    !document.querySelector(`.list-${page} .filter + .filter:not([hidden])`);
   const find = h("button", { type: "submit" }, t("find"));
   const second = h(
     "div",
@@ -156,7 +185,7 @@ export function filterForm(page, values, status) {
     rare.map(text),
     !status && choice("status", ["", ...kStates], values.status),
     choice("age", ["", ...kAges], values.age),
-    values.age === "between" && [time("from"), time("until")],
+    values.age === "between" && kTimes.map(time),
     choice("order", kOrders, values.order ?? kOrders[0]),
     !isShort && find,
   );
@@ -167,26 +196,26 @@ export function filterForm(page, values, status) {
     second.querySelector("input").focus();
   };
   const more = h("button", { type: "button", class: "quiet", onclick: unfold }, t("more_filters"));
+  const typed = () => typedValues(form, values);
+  const isEdited = () => JSON.stringify(filterOf(typed())) !== JSON.stringify(filterOf(values));
   const go = (/** @type {Event} */ event) => {
     event.preventDefault();
-    submit(page, form, values);
+    location.hash = toAddress(page, typed());
   };
+  const apply = () => {
+    if (!form.reportValidity()) return undefined;
+    if (isEdited()) form.requestSubmit();
+    return typed();
+  };
+  const onchange = (/** @type {Event} */ event) => event.target instanceof HTMLSelectElement && go(event);
   const common = ["search", "event_type", "topic", "publish_channel", "reason"].map(text);
   const form = h(
     "form",
-    { role: "search", onchange: go, onsubmit: go, onfocusin: suggested.fill },
+    { role: "search", onchange, oninput: onedit, onsubmit: go, onfocusin: suggested.fill },
     h("div", { class: "filter" }, common, isShort && [find, more]),
     second,
     suggested.lists,
   );
-  // A phone has other use for the space.
-  const open =
-    !matchMedia("(max-width: 760px)").matches ||
-    Object.keys(without(values, "route", "group", "subscription", "by")).length > 0;
-  return h(
-    "div",
-    {},
-    h("details", { open, class: "filters" }, h("summary", {}, t("filter")), form),
-    chips(page, values),
-  );
+  const fold = h("details", { open: isUnfolded(page, values), class: "filters" }, h("summary", {}, t("filter")), form);
+  return { element: h("div", {}, fold, chips(page, values)), apply, isEdited };
 }

@@ -8,7 +8,7 @@ import { destinationAddress, toAddress } from "./filter.js";
 import { lasting, relative } from "./format.js";
 import { badge } from "./status.js";
 import { liveTable } from "./table.js";
-import { count, t } from "./texts.js";
+import { adviceText, count, t } from "./texts.js";
 
 /**
  * @typedef {{since: string, by: string, reason: string, down_since?: string}} Pause
@@ -59,7 +59,7 @@ export function destinationState(destination) {
 
 export function lastError(/** @type {Route} */ { last_error, last_error_time, advice }) {
   if (!last_error_time) return h("span", { class: "faint" }, t("none"));
-  return [relative(last_error_time), ": ", last_error, advice && note(advice)];
+  return [relative(last_error_time), ": ", last_error, advice && note(adviceText(advice))];
 }
 
 /** @type {(verb: string, destination: Named, reason?: string) => Promise<string>} */

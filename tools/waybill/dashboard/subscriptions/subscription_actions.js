@@ -1,9 +1,9 @@
 // What a manager does to one subscription: pause, resume, test, replay, a new secret, remove.
 
-import { ask } from "./api.js";
+import { ApiError, ask } from "./api.js";
 import { openDialog, troubleOf } from "./dialog.js";
 import { h, setText } from "./dom.js";
-import { moment, serverTime, span, typedTime } from "./format.js";
+import { fieldTime, serverTime, span, typedTime } from "./format.js";
 import { editSubscription, showSecret } from "./subscription_form.js";
 import { t } from "./texts.js";
 
@@ -14,6 +14,7 @@ import { t } from "./texts.js";
  */
 
 const kHour = 3_600_000; // ms
+const kSecretBytes = 33; // A multiple of 3 needs no padding in base64.
 const kOverlaps = ["24h", "7d", "0s"];
 
 const question = (/** @type {string} */ text) => h("p", { id: "question", role: "status" }, text);
@@ -65,9 +66,7 @@ function test({ name }) {
 
 /** @type {Action} */
 function replay({ name }, done) {
-  const value = moment(serverTime() - kHour)
-    .slice(0, 16)
-    .replace(" ", "T");
+  const value = fieldTime(serverTime() - kHour).slice(0, 16);
   const since = h("input", { type: "datetime-local", required: true, value, oninput: () => recount() });
   const until = h("input", { type: "datetime-local", oninput: () => recount() });
   const type = h("input", { placeholder: t("name_hint"), autocomplete: "off", oninput: () => recount() });
@@ -111,14 +110,27 @@ function replay({ name }, done) {
   recount();
 }
 
-/** @type {Action} */
+/**
+ * The page makes the secret, so that it still has it if the answer is lost. The server would refuse a second secret
+ * while the old one signs too, but it takes the same one again.
+ * @type {Action}
+ */
 function rotate({ name, signed }) {
+  const secret = `whsec_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(kSecretBytes))))}`;
   const choices = kOverlaps.map((value) => h("option", { value }, t(`overlap_${value}`)));
   const overlap = h("select", {}, choices);
-  const content = [question(t("rotate_help")), h("label", { hidden: !signed }, t("overlap"), overlap)];
-  openDialog(t("rotate_title", { name }), content, h("button", { class: "primary" }, t("rotate_go")), async () =>
-    showSecret(await ask(`subscriptions/${name}/rotate`, { body: { overlap: overlap.value } })),
-  );
+  const area = h("textarea", { readonly: true, rows: 2, class: "code" }, secret);
+  const unsure = h("p", { hidden: true }, h("label", {}, t("rotate_unsure"), area));
+  const content = [question(t("rotate_help")), h("label", { hidden: !signed }, t("overlap"), overlap), unsure];
+  openDialog(t("rotate_title", { name }), content, h("button", { class: "primary" }, t("rotate_go")), async () => {
+    try {
+      await ask(`subscriptions/${name}/rotate`, { body: { overlap: overlap.value, secret } });
+    } catch (error) {
+      if (error instanceof ApiError && (error.status < 400 || error.status >= 500)) unsure.hidden = false;
+      throw error;
+    }
+    showSecret({ name, secret });
+  });
 }
 
 /** @type {Action} */

@@ -83,6 +83,10 @@ export const kSubscriptionTexts = {
   rotate: ["New secret…", "新密钥…"],
   rotate_title: ["A new secret for {name}", "为 {name} 生成新密钥"],
   rotate_help: ["Requests are signed with a new secret from now on.", "此后的请求将使用新密钥签名。"],
+  rotate_unsure: [
+    "This secret may be in use already. Copy it, or try again, which sends the same one:",
+    "此密钥可能已经生效。请复制它，或再试一次（将发送同一个密钥）：",
+  ],
   rotate_go: ["Make it", "生成"],
   overlap: ["The old one signs too", "旧密钥继续签名"],
   overlap_24h: ["for a day", "1 天"],

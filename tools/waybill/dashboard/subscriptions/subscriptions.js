@@ -120,7 +120,7 @@ function searchForm(/** @type {string} */ search) {
     location.hash = toAddress("subscriptions", { search: input.value.trim() });
   };
   const field = h("div", { class: "field search" }, h("label", { for: input.id }, t("search")), input);
-  return h("form", { class: "filter", role: "search", onchange: go, onsubmit: go }, field);
+  return h("form", { class: "filter", role: "search", onsubmit: go }, field, h("button", {}, t("find")));
 }
 
 /** @type {(search: string, offset: number) => {element: HTMLElement, set: (shown: number, total: number) => void}} */
