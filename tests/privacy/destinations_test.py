@@ -89,15 +89,17 @@ class Addresses(Case):
             if at < 2:
                 saved = self.save(200, "a", to=to)
             else:
-                self.assertIn("options", self.save(400, "a", to=to)["message"])
+                self.assertIn("options", str(self.save(400, "a", to=to)))
                 saved = self.save(200, "a", to=to, options="timeout=5s")
             self.assertEqual((saved["to"], saved["options"]), (f"{self.receiver.url}/in?***", "timeout=5s"))
             request = self.deliver(event(f"E{at}", "ada", event_payload={"total": 5, "card": "4111"}))
             self.assertEqual((request.path, request.body), (f"/in?{sent or query}", b'{"total":5}'))
         self.save(400, "a", options="fields=card")
 
-    def test_an_exact_condition_has_no_wildcards_and_an_empty_one_is_refused(self):
-        self.save(400, to=self.receiver.url, where="")
+    def test_an_exact_condition_has_no_wildcards_and_one_that_matches_nothing_is_refused(self):
+        for where in ("", "payload.a = 1", "payload.a==1", "payload.a!=1", "payload.a=1, headers.b=2",
+                      ["payload.a=1", "payload.a=2"]):
+            self.assertIn("where: ", str(self.save(400, to=self.receiver.url, where=where)))
         saved = self.save(201, to=self.receiver.url, where=["exact:headers.tenant=a*"])
         self.assertEqual(saved["where"], ["exact:headers.tenant=a*"])
         self.deliver(*(event(name, name, event_headers={"tenant": name}) for name in ("acme", "a*", "a")))
@@ -109,7 +111,7 @@ class Addresses(Case):
 
     def test_a_move_to_another_server_needs_the_credentials_anew(self):
         self.save(201, to=self.receiver.url, bearer_token="a", header=["X-Key: b"])
-        self.assertIn("header", self.save(400, "a", to="https://shop.example/in", bearer_token="c")["message"])
+        self.assertIn("header: ", str(self.save(400, "a", to="https://shop.example/in", bearer_token="c")))
         self.assertEqual(self.save(200, "a", to="https://shop.example/in", bearer_token="c", header=None)["header"], [])
 
 
@@ -131,7 +133,8 @@ class Names(Case):
         self.assertEqual(self.drain(c="one", d="two"), ["/two"])
 
     def test_a_pause_that_was_stored_with_its_path_does_so_too(self):
-        old = {"MQ:a": {"paused": {"since": "2026-12-31T09:00:00Z", "target": f"{self.receiver.url}/T1/***?mode=batch"}}}
+        target = f"{self.receiver.url}/T1/***?mode=batch"
+        old = {"MQ:a": {"paused": {"since": "2026-12-31T09:00:00Z", "target": target}}}
         self.drain(a="one")
         self.ask("pause", "a")
         sql(self.url, f"UPDATE waybill_note SET value = '{json.dumps(old)}' WHERE value LIKE '%paused%target%'")

@@ -159,10 +159,37 @@ void set_template(const InputJson& value, Subscription& subscription) {
   set_url_option(subscription.to, "template", field_text(value));
 }
 
+/// Refuses the slips that make a condition which no event meets, so that the subscription would look well and get
+/// nothing. An exact condition is taken as it is written.
+void require_can_be_met(const MemberMatch& one, const std::vector<MemberMatch>& earlier) {
+  if (one.is_exact) return;
+  const auto is_literal = [](const MemberMatch& match) { return match.glob.find_first_of("*?") == std::string::npos; };
+  const auto contradicts = [&](const MemberMatch& other) {
+    return other.in_headers == one.in_headers && other.path == one.path && other.glob != one.glob && is_literal(one) &&
+           is_literal(other);
+  };
+  const auto holds = [&](const char* root) { return one.glob.find('=', one.glob.find(root)) != std::string::npos; };
+  const char* fault = nullptr;
+  if (one.path.back().ends_with(' ') || one.path.back().ends_with('!') || one.glob.starts_with(' ') ||
+      one.glob.starts_with('='))
+    fault = "write one = without blanks";
+  else if (holds("payload.") || holds("headers."))
+    fault = "give each condition on its own";
+  else if (std::ranges::any_of(earlier, contradicts))
+    fault = "an event must meet all conditions, and another one asks for a different value";
+  if (fault != nullptr)
+    throw ConfigError("'" + one.to_string() + "' would match nothing: " + fault +
+                      ". If it is meant so, put exact: first");
+}
+
 void set_member_matches(const InputJson& value, Subscription& subscription) {
   if (value == "") throw ConfigError("is empty; write null or [] if all events are meant");
   subscription.wants.members.clear();
-  for (const std::string& one : field_list(value)) subscription.wants.members.push_back(MemberMatch::parse(one));
+  for (const std::string& text : field_list(value)) {
+    MemberMatch one = MemberMatch::parse(text);
+    require_can_be_met(one, subscription.wants.members);
+    subscription.wants.members.push_back(std::move(one));
+  }
 }
 
 OutputJson member_matches_of(const Subscription& subscription) {
