@@ -18,7 +18,6 @@ from testkit import (  # noqa: E402, F401
     Reply,
     changed,
     eventually,
-    kind_of,
     new_folder,
     run,
     sql,

@@ -11,7 +11,7 @@ import threading
 import unittest
 from pathlib import Path
 
-from case import WAYBILL, Case, Receiver, Reply, event, eventually, fetch, kind_of, run, sql
+from case import WAYBILL, Case, Receiver, Reply, event, eventually, fetch, run, sql
 
 SCHEMES = set(re.findall(r"[\w+]+(?=://)", run(WAYBILL, "urls").stdout))
 PAYLOAD = {"phone": "MARK-0100", "street": "MARK of a long and winding road", "nick": "Zyxwv"}
@@ -32,6 +32,8 @@ class Echo(socketserver.BaseRequestHandler):
 
 def quoting(request):
     """Quotes the whole request, and then parts of it on their own."""
+    if request.headers["ce-id"] == "other":
+        return 204
     text = f"{request.path.split('/')[-1]} of {request.path}: no phone {PAYLOAD['phone']} for {PAYLOAD['nick']}; "
     return Reply(422, text + f"{request.headers['Authorization']} {request.headers['X-Key']} {request.body.decode()}")
 
@@ -48,7 +50,7 @@ class OnEveryStore:
         """Returns all rows of a server's tables, or the bytes of a SQLite store's files."""
         if not self.server:
             return "".join(file.read_bytes().decode("latin-1") for file in self.folder.glob("store.db*"))
-        schema = "current_schema()" if kind_of(self.url) == "postgres" else "DATABASE()"
+        schema = "current_schema()" if self.url.startswith("postgres") else "DATABASE()"
         tables = sql(self.url, f"SELECT table_name FROM information_schema.tables WHERE table_schema = {schema}")
         return str([[bytes(value) if isinstance(value, memoryview) else value for value in row]
                     for (table,) in tables for row in sql(self.url, f"SELECT * FROM {table}")])
@@ -62,7 +64,8 @@ class OnEveryStore:
         closed.bind(("127.0.0.1", 0))
         nobody = f"127.0.0.1:{closed.getsockname()[1]}"
         urls = [f"{web}/hooks/MARK1key?query=code=MARKquery&header=X-Key:MARKheader&bearer_token=${{HOOK_TOKEN}}",
-                web.replace("//", "//ann:MARKlogin@") + "/MARK-of-four-words?template=MARKtemplate{{payload}}",
+                web.replace("//", "//ann:MARKlogin@")
+                + "/MARK-of-four-words?content_type=text/plain&template=MARKit{{topic}}",
                 "exec:./fails route?format=payload", f"redis://ann:MARKredis@{echo}/s", f"nats://MARKnats@{nats}/s",
                 f"amqp://ann:MARKamqp@{nobody}/", f"mqtt://ann:MARKmqtt@{nobody}/t", f"rocketmq://a:MARKmq@{nobody}/t",
                 f"kafka://ann:MARKkafka@{nobody}/t?connect_timeout=1s", f"zmq+ack+ipc://{self.folder}/ack?required=a",
@@ -76,7 +79,8 @@ class OnEveryStore:
         urls = self.destinations(receiver.url)
         config = "expand-env = true\n" + "".join(
             f'[[route]]\nmatch = "t{at}"\nto = "{url}"\n' for at, url in enumerate(urls))
-        (self.folder / "a.toml").write_text(config + '[[subscription]]\nname = "own"\nto = "exec:./fails own"\n')
+        config += '[[subscription]]\nname = "own"\nto = "exec:./fails own"\nfrom = "start"\n'
+        (self.folder / "a.toml").write_text(config)
         (self.folder / "a.toml").chmod(0o600)
         self.ask("subscriptions", "add", "crm", "--to", f"{receiver.url}/MARK2key", "--bearer-token", "MARKtoken")
         self.ask("rules", "order=none")
@@ -113,7 +117,7 @@ class OnEveryStore:
         result = json.loads(self.ask("purge", "--aggregate", "USER/ada", "--unfinished", "--json").stdout)
         self.assertEqual((result["purged"], result["left"]), (len(urls), 0))
         self.assertIsNone(relay.poll())
-        # A relay keeps each destination's last error in memory, and may write it again.
+        # An error that the relay had not yet recorded is written after the erasure, so that is run again.
         relay.terminate()
         relay.wait()
         self.ask("purge", "--aggregate", "USER/ada")
@@ -160,6 +164,15 @@ class OnSqlite(OnEveryStore, Case):
         sql(self.url, "INSERT INTO notes VALUES (1)")
         done = self.ask("purge", "--aggregate", "USER/ada", "--unfinished", status=1)
         self.assertRegex(done.stdout + done.stderr, "(?s)1 event purged.*1 event could not be purged")
+
+    def test_a_programs_quotation_of_bytes_is_masked_and_bytes_that_are_no_base64_fail_as_usual(self):
+        self.put(event("E1", "ada"), event("E2", "grace"))
+        for number, data in ("E1", "TUFSSyBpbiBieXRlcyBvZiBhIGZpbGU="), ("E2", "?"):
+            payload = json.dumps({"data_base64": data, "waybill:datacontenttype": "text/plain"})
+            sql(self.url, "UPDATE biz_outbox_event SET event_payload = ? WHERE event_no = ?", payload, number)
+        (self.folder / "fails").write_text(PROGRAM)
+        self.ask("relay", "--drain", "--to", "exec:sh fails a?format=payload&other=reject", status=3)
+        self.assertRegex(self.said("show", "E1") + self.said("show", "E2"), r"(?s)status 1: \*\*\*\n.*not base64")
 
     def test_a_type_without_an_id_or_an_age_beside_the_aggregate_is_refused(self):
         self.ask("purge", "--aggregate", "USER", status=2)

@@ -17,6 +17,7 @@
 #include "base/ascii.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/error.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
@@ -295,7 +296,11 @@ std::string MaskedAnswer::shown() const {
 std::string without_payload(std::string_view reason, const std::string& payload) {
   MaskedAnswer answer(without_secrets(reason), false);
   answer.hide_body(payload);
-  if (const std::optional<BinaryBody> binary = binary_body(payload)) answer.hide_body(binary->bytes);
+  try {
+    if (const std::optional<BinaryBody> binary = binary_body(payload)) answer.hide_body(binary->bytes);
+  } catch (const InvalidEvent&) {
+    // Bytes that can't be decoded were never sent.
+  }
   return answer.masked();
 }
 

@@ -71,9 +71,7 @@ class Connector {
   [[nodiscard]] std::string with_broker_address(std::string_view reason) const {
     std::string hosts;
     for (const Host& host : settings_.hosts) hosts += (hosts.empty() ? "" : ",") + host.text();
-    detail::MaskedAnswer answer(reason, false);  // A server that knows no logins may quote the one that it got.
-    answer.hide_secret(settings_.password);
-    return std::string{broker_.name} + " at " + hosts + ": " + printable_line(answer.masked());
+    return std::string{broker_.name} + " at " + hosts + ": " + printable_line(reason);
   }
 
  private:
@@ -139,7 +137,11 @@ class Connector {
         run_password_command(attempt->settings);
         attempt->client = open(attempt->settings);
       } catch (const std::exception& error) {
-        attempt->failure = error.what();
+        // A server may quote the login that it refuses. Without a password, the user may be a token.
+        const Settings& login = attempt->settings;
+        detail::MaskedAnswer answer(error.what(), false);
+        answer.hide_secret(login.password.empty() ? login.user : login.password);
+        attempt->failure = answer.masked();
       }
       attempt->completion_promise.set_value();
     });
