@@ -27,14 +27,6 @@ UPDATE biz_outbox_event SET publish_status = ?, next_retry_time = ?, fail_reason
 SELECT id, CASE WHEN publish_status IN (2, 4) THEN update_time END FROM biz_outbox_event
 WHERE 1 = 1{unowed} ORDER BY id LIMIT ?
 
--- name: archived_within
--- ? limit.
-SELECT id, 0 FROM biz_outbox_event_archive WHERE 1 = 1{unowed} LIMIT ?
-
--- name: forget_attempts_of
--- ? id, ? event table.
-DELETE FROM waybill_attempt WHERE event_id = ? AND event_table = ?
-
 -- name: adopted_finish_times
 -- ? limit.
 SELECT {key_bound}, CASE WHEN {finished_by_key} AND {visible} THEN {finished_time} END FROM {source} AS t{by_key}

@@ -97,7 +97,7 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp",
              "detail/threads.hpp", "store/default_services.cpp", "admin/late_cancel_detector.cpp",
-             "admin/route_commands.cpp")
+             "admin/route_commands.cpp", "admin/purge_aggregate.cpp")
 SUPPLIER_FOLDERS = ("core/src/runner/", "core/src/service/", "core/src/control/", "core/src/process/",
                     "core/include/waybill/detail/periodic_task.hpp")
 AMBIENT = re.compile(

@@ -5,8 +5,9 @@
 namespace waybill::backends {
 
 void forget_attempts(Table& table, std::span<const Event> events) {
-  for (const Event& event : events)
-    table.rows().named("forget_attempts_of").add_id(event.id).add(table.traits().name).run();
+  // The text is not in sql/, whose statements are part of every build.
+  static constexpr std::string_view kSql = "DELETE FROM waybill_attempt WHERE event_id = ? AND event_table = ?";
+  for (const Event& event : events) table.rows().get(kSql).add_id(event.id).add(table.traits().name).run();
 }
 
 std::vector<RemovalScope> scopes_of(const Table& table, std::span<const Event> events) {

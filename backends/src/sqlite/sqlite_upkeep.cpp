@@ -295,10 +295,14 @@ std::size_t shrink_file(Store& store, std::int64_t pages) {
 // table that has no INTEGER PRIMARY KEY. Where either could hurt the application, the choice is left to its operator.
 bool rewrite_file(Store& store) {
   constexpr std::int64_t kMostBytes = 64 << 20;
+  static constexpr std::string_view kCountTablesWithLooseRowids =
+      "SELECT count(*) FROM sqlite_master AS t WHERE type = 'table' AND name NOT LIKE 'sqlite%' AND rootpage > 0 "
+      "AND sql NOT LIKE '%WITHOUT%ROWID%' AND (NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk) "
+      "OR EXISTS (SELECT 1 FROM pragma_index_list(t.name) WHERE origin = 'pk'))";
   const auto rewrite = [&] {
     Statements& file = store.rows();
     const bool is_harmless = file.integer("PRAGMA page_count") * file.integer("PRAGMA page_size") <= kMostBytes &&
-                             file.integer(texts::count_loose_rowids) == 0 &&
+                             file.integer(kCountTablesWithLooseRowids) == 0 &&
                              known_damage(store.connection().real_path()).empty();
     if (is_harmless) file.driver().execute("VACUUM", "purge");
     return file.integer("PRAGMA wal_checkpoint(TRUNCATE)") == 0 && is_harmless;

@@ -51,6 +51,7 @@ class AggregateEraser {
       result.purged += purged;
       idle_walks = found.count == 0 ? 2 : purged == 0 ? idle_walks + 1 : 0;
     }
+    forget_last_errors();
     result.copies = copies_out_of_reach();
     return result;
   }
@@ -137,7 +138,6 @@ class AggregateEraser {
     if (events.empty()) return 0;
     if constexpr (kWithSubscriptions)
       if (has_subscriptions_) subscribed::forget_answers(store_, events);
-    forget_last_errors();
     // The times of an application's own table may be hours ahead, and those of a wrong clock years.
     const Timestamp after_all_changes = store_.now() + std::chrono::days{20 * 365};
     std::size_t purged = 0;

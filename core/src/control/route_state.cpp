@@ -67,8 +67,10 @@ std::uint64_t total_expired_events(const nlohmann::json& entries, const RoutePat
 nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
   DestinationState state = route.destination;
   for (const nlohmann::json& old : before) {
-    if (state.last_error_time || parse_route_name(old) != route.name) continue;
-    state.last_error = text_at(old, "error");  // The last error outlasts a restart.
+    // The last error outlasts a restart, and one that an erasure has cleared does not come back.
+    const bool is_newer = state.last_error_time && state.last_error_time != time_at(old, "error_time");
+    if (is_newer || parse_route_name(old) != route.name) continue;
+    state.last_error = text_at(old, "error");
     state.last_error_time = time_at(old, "error_time");
   }
   // The first element with this name is the most recent one.

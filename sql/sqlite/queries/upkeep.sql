@@ -39,13 +39,6 @@ SELECT id FROM {table} NOT INDEXED
 WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publish_status = 4)
   AND update_time < ?1{unowed}
 
--- name: count_loose_rowids
--- The tables whose rowids no column holds.
-SELECT count(*) FROM sqlite_master AS t
-WHERE type = 'table' AND name NOT LIKE 'sqlite%' AND rootpage > 0 AND sql NOT LIKE '%WITHOUT%ROWID%'
-  AND (NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)
-       OR EXISTS (SELECT 1 FROM pragma_index_list(t.name) WHERE origin = 'pk'))
-
 -- name: referring_keys
 -- ?1 table. Each enforced foreign key to it that can refuse or spread a DELETE: the table that has the key, its
 -- columns, those that they refer to, and whether it cascades. A key that names no columns means the primary key.

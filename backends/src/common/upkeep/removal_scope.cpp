@@ -117,7 +117,8 @@ Statement& finished_within(Table& table, std::string_view name, const KeyBounds&
 
 Statement& archived_within(Table& table, const KeyBounds& keys, std::size_t limit) {
   const std::string may_go = and_unreferenced({}, table.upkeep(), kArchiveTable);
-  return bind_key_range_query(table, {table.upkeep(), table.upkeep().text("archived_within"), may_go}, keys, {}, limit);
+  static constexpr std::string_view kSql = "SELECT id, 0 FROM biz_outbox_event_archive WHERE 1 = 1{unowed} LIMIT ?";
+  return bind_key_range_query(table, {table.upkeep(), kSql, may_go}, keys, {}, limit);
 }
 
 }  // namespace waybill::backends
