@@ -2,10 +2,12 @@
 
 import json
 import re
+import threading
 import time
 import unittest
 
 from server import WAYBILL, Receiver, Reply
+from testkit import sql
 from testkit.prometheus import get
 from world import World, event, eventually
 
@@ -86,6 +88,48 @@ class Failing(unittest.TestCase):
             self.say("subscriptions", "add", "crm", "--to", receiver.url + "/", "--retry", "1h")
             self.fail_and_recover(receiver, ("--allow-destination", receiver.url + "/*"),
                                   lambda stats: stats["subscriptions"])
+
+    def test_try_and_a_corrected_url_send_what_waits_for_a_retry(self):
+        receiver = self.enterContext(Receiver(lambda one: 204 if one.path in working else 404))
+        working = {"/right"}
+        for name in "moved", "mended":
+            self.say("subscriptions", "add", name, "--to", f"{receiver.url}/{name}", "--retry", "1h")
+        self.world.put([event(1)])
+        self.relay("--retry", "1h", "--to", f"{receiver.url}/route", "--allow-destination", receiver.url)
+        for words in (), ("--subscription", "moved"), ("--subscription", "mended"):
+            eventually(lambda words=words: "HTTP 404" in self.say("list", *words))
+        working |= {"/mended", "/route"}
+        self.say("subscriptions", "change", "moved", "--to", f"{receiver.url}/right")
+        self.assertEqual(self.say("try", "mended", "*").count("is tried now"), 2)
+        eventually(lambda: {one.path for one in receiver.requests[3:]} == working)
+
+    def test_a_subscription_that_refuses_its_only_event_for_a_minute_is_stalled_in_every_view(self):
+        receiver = self.enterContext(Receiver(lambda _: 404))
+        self.say("subscriptions", "add", "acme", "--to", receiver.url, "--retry", "1h")
+        self.world.put([event(1)])
+        self.relay("--to", "subscriptions:", "--allow-destination", receiver.url)
+        eventually(lambda: "HTTP 404" in self.say("list", "--subscription", "acme"))
+        self.assertRegex(self.say("subscriptions", "list"), "acme +up")
+        sql(f"sqlite:{self.world.folder}/events.db", "UPDATE waybill_subscription_held SET queued = queued - 61000000")
+        self.world.serve()
+        self.assertIn('waybill_subscription_failing{subscription="acme"} 1', self.world.metrics())
+        self.assertRegex(self.say("subscriptions", "list"), "acme +stalled")
+        self.assertEqual([self.world.get(path)["subscriptions"][0]["status"] for path in ("stats", "subscriptions")],
+                         ["stalled"] * 2)
+        self.say("check", status=1)
+
+    def test_check_names_only_a_few_of_many_and_who_counts_deliveries_under_way(self):
+        answered = threading.Event()
+        self.addCleanup(answered.set)
+        receiver = self.enterContext(Receiver(lambda _: answered.wait() and 401))
+        for number in range(6):
+            self.say("subscriptions", "add", f"s{number}", "--to", f"{receiver.url}/?timeout=5m")
+        self.world.put([event(1)])
+        self.relay("--to", "subscriptions:", "--allow-destination", receiver.url)
+        eventually(lambda: [one["leases"] for one in json.loads(self.say("who", "--json"))["relays"]] == [6])
+        answered.set()
+        eventually(lambda: self.say("subscriptions", "list").count(" down ") == 6)
+        self.assertRegex(self.say("check", status=1), r"(; also down: subscription s\d){3}; and 2 more")
 
     def test_retry_includes_deliveries_that_are_not_dead_yet_unless_told_otherwise(self):
         self.say("subscriptions", "add", "crm", "--to", "exec:false", "--retry", "1h")

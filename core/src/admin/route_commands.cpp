@@ -181,13 +181,14 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
     if (!one.pattern.empty() && command.kind == DestinationCommand::Kind::resume &&
         resume_destination(store, Outage::key_of_route(RoutePattern::parse(one.pattern)), command.by))
       one.changed = true;
+  }
+  // Wait until every relay must have read the command, even a worker that has claimed events in advance. Then no
+  // delivery begins after a pause has returned, and no relay puts off the events of a try to the end of its old wait.
+  if (has_routes && command.kind != DestinationCommand::Kind::resume)
+    std::this_thread::sleep_for(kCommandsCacheTime + 2 * kInterruptLook);
+  for (CommandedDestination& one : result.destinations)
     if (command.kind == DestinationCommand::Kind::try_now && one.changed && make_retries_due(store, one))
       one.down = true;
-  }
-  // Wait until every relay must have read the pause, even a worker that has claimed events in advance. Then no delivery
-  // begins after the command has returned.
-  if (has_routes && command.kind == DestinationCommand::Kind::pause)
-    std::this_thread::sleep_for(kCommandsCacheTime + 2 * kInterruptLook);
   return result;
 }
 
