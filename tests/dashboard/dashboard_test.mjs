@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { everyWayOfBeingStuck, writeOnce } from "./stuck.mjs";
 import { badMorning } from "./causes.mjs";
+import * as elsewhere from "./elsewhere.mjs";
 import { cancelTooLate, flowOfEvents, oneAddressDown, oneAddressFailing } from "./flow.mjs";
 import * as mishaps from "./mishaps.mjs";
 import { night, slowStore } from "./night.mjs";
@@ -292,6 +293,11 @@ test("a token in any script gets an answer, and buttons go with their role", mis
 test("a new secret survives the loss of its answer", mishaps.lostSecret);
 test("the banner is in sight on a page that is scrolled down", mishaps.bannerInSight);
 test("the server's advice is given in Chinese", mishaps.adviceInChinese);
+
+test("a frozen relay and its route are shown as stalled", elsewhere.frozenRelay);
+test("the main flows work on MySQL", elsewhere.onMysql);
+test("the main flows work on PostgreSQL", elsewhere.onPostgres);
+test("the main flows work over HTTPS", elsewhere.overHttps);
 
 test("a server that goes away is told calmly and found again; another version brings its own page", async () => {
   const page = await open("");

@@ -61,7 +61,7 @@ export async function subscriptionLife(context) {
   await new Promise((resolve) => receiver.listen(0, "127.0.0.1", resolve));
   put([event(900, { topic: "bill.sent" })]);
   const page = await open("#/subscriptions", { token: kTokens.manage });
-  const first = await addOne(page, `http://127.0.0.1:${receiver.address().port}/hook?query=key%3Dhush`);
+  const first = await addOne(page, `http://127.0.0.1:${receiver.address().port}/hook?key=hush`);
 
   await click(page, "Change… billing");
   await page.getByLabel("Types", { exact: true }).fill("ORDER_*");

@@ -62,17 +62,18 @@ export const event = (number, more = {}) => ({
 export class Server {
   port = 0;
 
-  constructor(store = "sqlite:events.db", tokens = "tokens") {
+  constructor(store = "sqlite:events.db", tokens = "tokens", words = []) {
+    this.words = words;
     this.store = store;
     this.tokens = tokens;
   }
 
   async start() {
     const words = ["serve", "--store", this.store, "--listen", `127.0.0.1:${this.port}`, "--tokens", this.tokens];
-    words.push("--allow-destination", "http://127.0.0.1:*");
+    words.push("--allow-destination", "http://127.0.0.1:*", ...this.words);
     this.process = spawn(WAYBILL_COMMAND, words, { cwd: folder, stdio: ["ignore", "ignore", "pipe"] });
     for await (const line of createInterface(this.process.stderr)) {
-      const found = /listening on (http:\/\/127\.0\.0\.1:(\d+))/.exec(line);
+      const found = /listening on (https?:\/\/127\.0\.0\.1:(\d+))/.exec(line);
       if (!found) continue;
       [, this.address, this.port] = found;
       return;

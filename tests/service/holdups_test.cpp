@@ -319,7 +319,23 @@ TEST_CASE_METHOD(HeldUp, "health and explanations show a failing destination, ev
   CHECK(status_text(stored().routes.at(0)) == "up, 25% of attempts succeed");
 }
 
+TEST_CASE_METHOD(HeldUp, "a route whose relay touches no due event for a minute is stalled") {
+  const auto after = [&](Duration time) {
+    set_time(time);
+    list({{"relay-a"}});
+    return health().routes[0].status;
+  };
+  append_numbered({"e1"});
+  CHECK(after(59s) == DestinationHealth::Status::up);
+  CHECK(after(61s) == DestinationHealth::Status::stalled);
+  CHECK(problems(Problem::Kind::stalled).size() == 1);
+  REQUIRE(plain->claim(claim_request(100, "relay-a")).events.size() == 1);
+  CHECK(after(62s) == DestinationHealth::Status::up);
+  CHECK(after(122s) == DestinationHealth::Status::stalled);
+}
+
 TEST_CASE_METHOD(HeldUp, "an event that waits five minutes for no known reason is reported as overdue") {
+  routes[0].rate = "1/h";  // Without a rate, the route would count as stalled.
   list({{"relay-a"}});
   NewEvent scheduled = make_event("later", "other");
   scheduled.next_retry_time = kNow + 1h;

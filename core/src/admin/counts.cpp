@@ -197,7 +197,7 @@ void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
           std::tie(one.waiting, one.retrying, one.dead, one.oldest, one.scheduled) =
               std::tie(counted.waiting, counted.retrying, counted.dead, counted.oldest, counted.scheduled);
       }
-      one.is_stalled = admin::is_stalled(one, counts.time);
+      one.is_stalled = subscribed::is_stalled(one, counts.time);
       // As in Subscriptions::stats(), a destination for which nothing waits is not down. But a failure since the count
       // shows that something does.
       if (one.waiting + one.retrying > 0 || one.last_error_time >= counts.time) continue;

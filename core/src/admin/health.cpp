@@ -131,14 +131,14 @@ void add_suspect_destinations(IEventRepository& store, Timestamp now, StoreHealt
   std::optional<StoredOutages> noted;
   for (auto* list : {&health.routes, &health.subscriptions})
     for (DestinationHealth& one : *list) {
-      if (one.status > DestinationStatus::stalled || age_of(one.oldest.value_or(now), now) < admin::kStalledAfter)
+      if (one.status > DestinationStatus::stalled || age_of(one.oldest.value_or(now), now) < subscribed::kStalledAfter)
         continue;
       if (!noted) noted = edit_outages(store, [](StoredOutages& /*only read*/) {});
       const std::string key = one.is_subscription ? Outage::key_of_subscription(one.key)
                                                   : Outage::key_of_route(RoutePattern::parse(one.key));
       Timestamp since = now;
       for (const EndpointFailureRun& unit : stored_failure_runs(*noted, key)) since = std::min(since, unit.run.since);
-      if (now - since < admin::kStalledAfter) continue;
+      if (now - since < subscribed::kStalledAfter) continue;
       one.status = DestinationStatus::stalled;
       Problem& problem = health.problems.emplace_back(Problem{Problem::Kind::suspect, one.name, one, since});
       (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;

@@ -18,8 +18,6 @@ namespace waybill::admin {
 
 /// The size of a sample of the backlog: this many events of each kind are read from its front.
 inline constexpr std::size_t kBacklogSampleSize = 1000;
-/// A destination at which nothing has arrived for so long is stalled. A receiver that restarts is usually back by then.
-inline constexpr Duration kStalledAfter = std::chrono::minutes{1};
 
 /// What a store says about its routes, its relays and the front of its backlog, with the questions that can be answered
 /// from that. Thread-confined.
@@ -49,7 +47,7 @@ class StoreInspector {
 
   /// Returns the listed relay to which a lease's owner belongs, or nullptr.
   [[nodiscard]] const ListedRelay* relay_of_lease_owner(const std::string& owner) const;
-  /// Returns since when an event of the route has been due, if its relay has touched none for kStalledAfter.
+  /// Returns since when an event of the route has been due, if its relay has touched none for a minute.
   [[nodiscard]] std::optional<Timestamp> stalled_since(const RouteState& route);
 
   /// Explains an event in progress, as `in_progress` or `stale_lease`.
@@ -91,8 +89,6 @@ class StoreInspector {
   std::map<const RouteState*, std::vector<PartitionLease::Holder>> partition_holders_by_route_;
 };
 
-/// Decides SubscriptionStats::is_stalled.
-[[nodiscard]] bool is_stalled(const SubscriptionStats& one, Timestamp now);
 /// Returns its name for a sentence, which says if it is a subscription.
 [[nodiscard]] std::string destination_title(const DestinationHealth& one);
 /// Gives a route or a subscription the status `failing`, `down` or `paused` if its state says so.

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "admin/holdups.hpp"
+#include "subscriptions/inspection.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/wait.hpp"
 #include "write_once/delivery_record.hpp"
@@ -30,7 +31,7 @@ bool has_served_since(const std::vector<ListedRelay>& relays, const RouteState& 
 
 std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) {
   constexpr std::size_t kRowsCheckedBefore = 100;
-  const Timestamp recently = now_ - kStalledAfter - route.every;
+  const Timestamp recently = now_ - subscribed::kStalledAfter - route.every;
   if (!is_expected_to_deliver(route) || !has_served_since(relays_, route, recently)) return std::nullopt;
   // Only the first event of an aggregate is sure to have its turn. The others are counted, for the test further down.
   std::set<std::pair<std::string_view, std::string_view>> aggregates;
@@ -59,16 +60,6 @@ std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) 
   for (const Event& event : store_.query({}, {kRowsCheckedBefore, true, oldest->id, false}))
     if (route_of(event) == &route && event.last_publish_time > recently) return std::nullopt;
   return since;
-}
-
-bool is_stalled(const SubscriptionStats& one, Timestamp now) {
-  const Subscription& subscription = one.subscription;
-  const Timestamp recently = now - kStalledAfter - subscription.every.value_or(Duration{0});
-  if (one.waiting + one.retrying == 0 || one.oldest.value_or(now) > recently || one.last_delivery > recently ||
-      subscription.paused)
-    return false;
-  if (one.retrying > 0) return one.last_error_time > one.last_delivery;
-  return one.dead == 0 && one.served_by.empty() && subscription.rate.empty();
 }
 
 }  // namespace waybill::admin

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 
-#include "admin/holdups.hpp"
 #include "deliveries.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/owed_events.hpp"
@@ -188,6 +187,16 @@ std::map<Id, std::string> leased_deliveries(IEventRepository& store, std::string
   return {taken.begin(), taken.end()};
 }
 
+bool is_stalled(const SubscriptionStats& one, Timestamp now) {
+  const Subscription& subscription = one.subscription;
+  const Timestamp recently = now - kStalledAfter - subscription.every.value_or(Duration{0});
+  if (one.waiting + one.retrying == 0 || one.oldest.value_or(now) > recently || one.last_delivery > recently ||
+      subscription.paused)
+    return false;
+  if (one.retrying > 0) return one.last_error_time > one.last_delivery;
+  return one.dead == 0 && one.served_by.empty() && subscription.rate.empty();
+}
+
 std::vector<BatchLease> leases_of_subscriptions(IEventRepository& store) {
   return collect_in_read_txn<BatchLease>(store, [](Transaction& txn, std::vector<BatchLease>& found) {
     txn.load_all_progress();
@@ -263,7 +272,7 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
   const Timestamp now = store_.now();
   for (SubscriptionStats& one : all) {
     add_outage(paused, one);
-    one.is_stalled = admin::is_stalled(one, now);
+    one.is_stalled = is_stalled(one, now);
     if (one.waiting + one.retrying > 0) continue;
     one.oldest.reset();
     // With nothing left to send, no probe will ever show that the destination is back, so don't report it as down.

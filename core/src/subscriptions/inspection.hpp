@@ -6,6 +6,12 @@
 
 namespace waybill::subscribed {
 
+/// A destination at which nothing has arrived for so long is stalled. A receiver that restarts is usually back by then.
+inline constexpr Duration kStalledAfter = std::chrono::minutes{1};
+
+/// Decides SubscriptionStats::is_stalled.
+[[nodiscard]] bool is_stalled(const SubscriptionStats& one, Timestamp now);
+
 /// Describes a subscription without counting its deliveries, so the statistics' backlog is 0.
 struct SubscriptionHealth {
   SubscriptionStats stats{};

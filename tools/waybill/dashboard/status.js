@@ -16,6 +16,7 @@ const kMarks = {
   down: "✕",
   paused: "‖",
   no_relay: "?",
+  stalled: "!",
   failing: "✕",
   lagging: "↻",
   unread: "✕",

@@ -67,6 +67,7 @@ const kTexts = {
   maybe_lost: ["messages may be lost", "可能有消息丢失"],
   up: ["up", "正常"],
   down: ["down", "中断"],
+  stalled: ["stalled", "停滞"],
   no_relay: ["no relay seen", "未发现 relay"],
   failing: ["failing", "故障"],
   lagging: ["lagging", "滞后"],

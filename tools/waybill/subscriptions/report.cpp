@@ -222,7 +222,7 @@ void print_subscription_counts(const StoreCounts& counts, const StoreHealth& hea
     columns.push_back({title, 0, true});
   const bool has_scheduled = totals_of(counts).scheduled > counts.backlog.scheduled;
   if (has_scheduled) columns.push_back({"SCHEDULED", 0, true});
-  columns.insert(columns.end(), {{"DESTINATION", 80}, {"LAST ERROR", 0}, {"", 80}});
+  columns.insert(columns.end(), {{"DESTINATION", 100}, {"LAST ERROR", 0}, {"", 80}});
   Table table{std::move(columns)};
   for (std::size_t at = 0; at < counts.subscriptions.size(); ++at) {
     const SubscriptionStats& one = counts.subscriptions[at];

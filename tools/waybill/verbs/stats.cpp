@@ -70,7 +70,7 @@ void print_routes(const std::vector<DestinationHealth>& routes) {
   if (routes.empty()) return;
   print_line("");
   const auto time = [](const std::optional<Timestamp>& at) { return at ? format_short(*at) : std::string{}; };
-  Table table{{{"ROUTE"}, {"BACKLOG", 0, true}, {"DESTINATION", 80}, {"NEXT TRY", 0}, {"LAST ERROR", 0}, {"", 80}}};
+  Table table{{{"ROUTE"}, {"BACKLOG", 0, true}, {"DESTINATION", 100}, {"NEXT TRY", 0}, {"LAST ERROR", 0}, {"", 80}}};
   for (const DestinationHealth& route : routes) {
     const DestinationState& state = route.state;
     table.add({route.name, std::to_string(route.backlog), status_text(route), time(state.next_try),

@@ -25,6 +25,7 @@ const kDetailed = { all: ["rate", "relay_conflict"], event: ["dead", "stale_leas
 const kPageOfKind = {
   dead: "#/dead",
   no_relay: "#/relays",
+  stalled: "#/relays",
   relay_lost: "#/relays",
   relay_failing: "#/relays",
   relay_conflict: "#/relays",

@@ -19,7 +19,7 @@ const kTrend = 60_000; // ms that the backlog's trend is taken over
 const kMinutes = 10_000; // ms between two looks at the timeline
 const kDays = 60_000;
 const kMostSubscriptions = 20;
-const kStuck = ["no_relay", "relay_failing", "down", "failing", "paused", "blocked", "stale_lease", "no_route"];
+const kStuck = "no_relay relay_failing down failing stalled paused blocked stale_lease no_route".split(" ");
 
 /** Adds up a number over all subscriptions. */
 const ofSubscriptions = ({ subscriptions = [] }, read) =>
@@ -32,7 +32,7 @@ const faultlessWaits = ({ waits = [], problems = [] }) =>
   waits.filter(
     ({ kind, pattern }) =>
       kind !== "not_due" ||
-      !problems.some((one) => one.pattern === pattern && ["down", "failing", "suspect"].includes(one.kind)),
+      !problems.some((one) => one.pattern === pattern && ["down", "failing", "suspect", "stalled"].includes(one.kind)),
   );
 
 /** What the backlog did in the last minute. */

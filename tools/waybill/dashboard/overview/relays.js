@@ -9,7 +9,7 @@ import { liveTable, section } from "./table.js";
 import { count, t } from "./texts.js";
 
 /**
- * @typedef {{owner: string, version: string, state: string, started: string, seen: string, lease_s: number,
+ * @typedef {{owner: string, version: string, state: string, started: string, seen: ?string, lease_s: number,
  *   workers: number, leases: number, write_once: boolean, routes: {pattern: string}[], sources: Source[]}} Relay
  * @typedef {{source: string, trouble: string, lag: ?number, behind_since: ?string, status: string,
  *   lag_bytes: ?number}} Source
@@ -30,7 +30,7 @@ const kRelayColumns = [
   ["held", "number", (one) => count(one.leases)],
   ["lease", "number", (one) => duration(one.lease_s)],
   ["started", "number", (one) => relative(one.started)],
-  ["seen", "number", (one) => relative(one.seen)],
+  ["seen", "number", (one) => (one.seen ? relative(one.seen) : "–")],
 ];
 
 /** What a lost relay last recorded about its source is out of date. */

@@ -77,7 +77,7 @@ export const orderAtOnce = (verb, destination, done) => order(verb, destination)
  */
 export function destinationControls(route, done, withPause = true) {
   const { pattern, subscription, paused, destination, endpoints_paused, status } = route;
-  const isProbed = destination === "down" || status === "failing" || !!endpoints_paused;
+  const isProbed = destination === "down" || status === "failing" || status === "stalled" || !!endpoints_paused;
   const name = subscription ?? pattern;
   const atOnce = (/** @type {"try" | "resume"} */ verb) => () => orderAtOnce(verb, route, done);
   const pause = () => {

@@ -15,7 +15,7 @@ import { count, t } from "./texts.js";
  * @typedef {{waiting: number, retrying: number, dead: number, oldest_age_s: ?number, delivered: number,
  *   expired: number, lost: number, down_since: ?string, last_error: ?string, last_error_time: ?string,
  *   failing_since: ?string, success_percent: ?number, endpoints_paused: number, scheduled: number}} Figures
- * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures, status?: string,
+ * @typedef {{name: string, to: string, configured: boolean, signed: boolean, figures: ?Figures, status: string,
  *   paused: ?import("./routes.js").Pause} & Record<string, unknown>} Subscription
  * @typedef {(text: string) => void} Done
  */
@@ -37,9 +37,8 @@ function wanted(/** @type {Subscription} */ subscription) {
 function state(/** @type {Subscription} */ { paused, figures, status }) {
   if (!figures && !paused) return "–";
   const since = figures?.down_since ?? null;
-  const reached = status === "no_relay" ? status : figures?.failing_since ? "failing" : "up";
   return [
-    ...destinationState({ ...figures, status: since ? "down" : reached, paused, since }),
+    ...destinationState({ ...figures, status, paused, since }),
     figures?.last_error_time && note(relative(figures.last_error_time), ": ", figures.last_error),
   ];
 }
@@ -103,10 +102,11 @@ export const subscriptionsTable = () =>
 
 /** Sorts as the API does for a page: down, failing, with dead deliveries, paused, retrying, and then the rest. */
 export function troubledFirst(/** @type {Subscription[]} */ all) {
-  const rank = (/** @type {Subscription} */ { paused, figures }) => {
+  const rank = (/** @type {Subscription} */ { paused, figures, status }) => {
+    const isFailing = status === "failing" || status === "stalled";
     const isHeld = paused && !paused.down_since;
     const isDown = paused?.down_since || figures?.down_since || figures?.endpoints_paused;
-    const troubles = [!isHeld && isDown, !isHeld && figures?.failing_since, figures?.dead, isHeld, figures?.retrying];
+    const troubles = [!isHeld && isDown, isFailing, figures?.dead, isHeld, figures?.retrying];
     return [...troubles, true].findIndex(Boolean);
   };
   return [...all].sort((a, b) => rank(a) - rank(b));
@@ -169,10 +169,9 @@ export function subscriptionsView(values, done) {
       allowed = answer.allow_destination ?? [];
       add.disabled = false;
       age.set(stats);
-      const statuses = new Map(stats.subscriptions?.map(({ name, status }) => [name, status]));
       /** @type {Subscription[]} */
       const all = answer.subscriptions;
-      table.set(all.map((one) => ({ ...one, status: statuses.get(one.name) })));
+      table.set(all);
       pages.set(all.length, answer.total);
     },
   };
