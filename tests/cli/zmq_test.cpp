@@ -159,13 +159,14 @@ TEST_CASE("of four subscribers one is stopped: the others go on, memory stays bo
   for (const char* name : {"a", "b", "c", "d"}) REQUIRE(site.has(name, 10));
   readers[3]->signal(SIGSTOP);
   const int last = 10'000;
-  site.cli.put(numbered(11, last, std::string(2000, 'x')));
+  const long before = peak_memory(site.relay->pid());  // Most of it is libraries, which differ between machines.
+  site.cli.put(numbered(11, last, std::string(8000, 'x')));
   REQUIRE(site.delivered(last));
   for (const char* name : {"a", "b", "c"}) {
     REQUIRE(site.has(name, last));
     CHECK(site.numbers(name) == names(1, last));
   }
-  CHECK(peak_memory(site.relay->pid()) < 60'000 * kSanitizerMemory);  // 20 MB of payload were published
+  CHECK(peak_memory(site.relay->pid()) - before < 65'000 * kSanitizerMemory);  // 80 MB of payload were published
   CHECK(site.numbers("d").size() < last);
   readers[3]->signal(SIGCONT);
   REQUIRE(site.has("d", last));
