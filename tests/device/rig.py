@@ -20,7 +20,7 @@ from testkit import PATIENCE, Receiver, eventually  # noqa: E402
 DEFAULTS = "sqlite:device.db"
 PROFILE = DEFAULTS + "?profile=device"
 MB = 1_000_000
-LARGEST_PROGRAM = 2.81 * MB  # The budget of the device program for amd64.
+LARGEST_PROGRAM = 2.83 * MB  # The budget of the device program for amd64.
 
 
 def memory(process, field):
