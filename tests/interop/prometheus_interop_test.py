@@ -76,7 +76,7 @@ class Pages(Watched):
         self.assertEqual({value for one in before.values() for value in one.values()}, {0})
         self.world.put([event(2, 2), event(3, 3, event_type="NEW")])
         eventually(lambda: sum(series("events_dead").values()) == 4)
-        for route in (f"*={hook}?reject_on=400", "subscription:billing"):
+        for route in ("*=" + hook.removesuffix("/"), "subscription:billing"):
             for name in ("events_failed", "events_rejected", "events_dead"):
                 self.assertLessEqual({(route,), (route, "ORDER_PAID")}, set(before[name]))
             self.assertEqual(series("events_dead")[route, "ORDER_PAID"], 1)

@@ -125,8 +125,9 @@ class Deliveries(WithSubscriptions):
 
     def test_searching_subscriptions_does_not_match_their_bearer_tokens(self):
         self.add("hook", "http://127.0.0.1:9/path", "--bearer-token", "hush")
-        self.assertEqual(len(self.world.lines("subscriptions", "list", "--search", "9/path")), 1)
-        self.assertEqual(self.world.lines("subscriptions", "list", "--search", "hush"), [])
+        self.assertEqual(len(self.world.lines("subscriptions", "list", "--search", "0.1:9")), 1)
+        for hidden in "hush", "path":
+            self.assertEqual(self.world.lines("subscriptions", "list", "--search", hidden), [])
 
     def test_the_api_shows_a_subscription_as_down_as_soon_as_the_command_line_does(self):
         receiver = Receiver()

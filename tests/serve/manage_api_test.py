@@ -43,7 +43,7 @@ class ManageApiTest(unittest.TestCase):
         self.assertEqual(len(self.audited()), 1)
 
     def test_secrets_appear_neither_in_api_responses_nor_in_metrics_nor_in_the_audit_log(self):
-        to = self.receiver.url.replace("//", "//user:hush1@") + "/in?query=key%3Dhush2"
+        to = self.receiver.url.replace("//", "//user:hush1@") + "/in?key=hush2"
         first = self.add(to=to, template='{"routing_key":"hush3"}')["secret"]
         second = self.ask("POST", f"{ALL}/a/rotate")["secret"]
         self.assertEqual(self.ask("POST", f"{ALL}/a/test")["outcome"], "delivered")
@@ -62,9 +62,9 @@ class ManageApiTest(unittest.TestCase):
         self.add()
         self.world.waybill("subscriptions", "add", "program", "--to", "exec:touch ran")
         self.world.waybill("subscriptions", "add", "other", "--to", other.url)
-        for to in (other.url, "exec:touch ran", self.receiver.url + "?header_file=tokens"):
-            self.ask("POST", ALL, {"name": "b", "to": to}, 400)
-            self.ask("PATCH", f"{ALL}/a", {"to": to}, 400)
+        for to, options in (other.url, None), ("exec:touch ran", None), (self.receiver.url, "header_file=tokens"):
+            self.ask("POST", ALL, {"name": "b", "to": to, "options": options}, 400)
+            self.ask("PATCH", f"{ALL}/a", {"to": to, "options": options}, 400)
         for name in ("program", "other"):
             self.assertIn("not an allowed", self.ask("POST", f"{ALL}/{name}/test", {}, 400)["error"]["message"])
         self.assertEqual((other.requests, (self.world.folder / "ran").exists()), ([], False))

@@ -99,7 +99,7 @@ class DebugLog(AtTerminal):
                               event_headers={"session": "producer-secret"})
                         for number, name in enumerate(("plain", "Authorization", "webhook-signature", "ce-session"))])
         host = f"127.0.0.1:{receiver.port}"
-        for url, shown in [(f"{host}/{{topic}}?token_file=token", f"{host}/order.paid |"),
+        for url, shown in [(f"{host}/{{topic}}?token_file=token&hide_path=no", f"{host}/order.paid |"),
                            (f"ann:login-secret@{host}/aB3xK9mQ2vL8nP4rT7wZ?query=k%3Dquery-secret", f"{host}/***?***")]:
             log = self.world.waybill("relay", "--drain", "--to", f"http://{url}&sign_secret_file=sign&reject_on=422",
                                      "--log-level", "debug", status=3).stderr

@@ -51,7 +51,8 @@ class HeadersTest(Case):
         move = ["subscriptions", "change", "a", "--to", other.url]
         for words in (["--header", "X-Key: ***"], ["--bearer-token", "***"]):
             self.assertIn("none for this server", self.refused(*move, *words))
-        self.assertIn("--header is removed", self.world.waybill(*move).stderr)
+        self.assertIn("bearer_token: is not sent to another server", self.refused(*move, "--unset", "header"))
+        self.world.waybill(*move, "--unset", "header", "--unset", "bearer-token")
         self.world.waybill("subscriptions", "test", "a", "--allow-destination", other.url)
         self.assertEqual(self.sent("x-key", "authorization", receiver=other), [None, None])
 

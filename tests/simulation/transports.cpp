@@ -185,7 +185,7 @@ std::string url_of(const DestinationPlan& plan) {
 }
 
 Connectors connectors_to(World& world) {
-  const Connectors builtin = builtin_connectors(AllowedDestinations({"*"}));
+  const Connectors builtin = builtin_connectors(AllowedDestinations({"http://*:*"}));
   Connectors own = builtin;
   own.check_url = nullptr;
   own.check_address = nullptr;

@@ -176,17 +176,17 @@ TEST_CASE("confined: a wildcard host reaches only public addresses, and private 
     for (const std::string& address : row.addresses) {
       CAPTURE(address);
       const std::string direct = "http://" + (address.find(':') == std::string::npos ? address : "[" + address + "]");
-      CHECK(may_connect({"*"}, "http://h.test", address) == row.by_star);
-      CHECK(refusal_by({"*"}, direct).empty() == row.by_star);
+      CHECK(may_connect({"http://*:*"}, "http://h.test", address) == row.by_star);
+      CHECK(refusal_by({"http://*:*"}, direct).empty() == row.by_star);
       CHECK(may_connect({"http://h.test"}, "http://h.test", address) == row.by_name);
       CHECK(may_connect({"http://localhost"}, "http://localhost", address) == row.by_localhost);
       CHECK(may_connect({direct}, direct, address));
-      CHECK(may_connect({"*", direct}, "http://h.test", address));
+      CHECK(may_connect({"http://*:*", direct}, "http://h.test", address));
     }
 }
 
 TEST_CASE("confined: allowing a private address does not allow it for other ports, paths or host names") {
-  const Globs globs{"*", "http://10.0.0.5:81/in/*", "http://billing.test"};
+  const Globs globs{"http://*:*", "http://10.0.0.5:81/in/*", "http://billing.test"};
   CHECK(may_connect(globs, "http://h.test:81/in/a", "10.0.0.5"));
   CHECK_FALSE(may_connect(globs, "http://h.test:82/in/a", "10.0.0.5"));
   CHECK_FALSE(may_connect(globs, "http://h.test:81/out", "10.0.0.5"));
@@ -269,15 +269,15 @@ TEST_CASE("confined: a host name that resolves to loopback is not connected to, 
   HttpServer server(take_it);
   // libcurl itself resolves the names under localhost.
   const std::string url = "http://hook.localhost:" + std::to_string(server.port()) + "/in";
-  const auto transport = confined_to({"*"}, url);
+  const auto transport = confined_to({"http://*:*"}, url);
   for (int round = 0; round < 2; ++round) {
     const Outcome outcome = deliver_one(*transport);
     CHECK(outcome.kind == Outcome::Kind::unavailable);
     CHECK_THAT(outcome.reason, Contains("hook.localhost leads to") && Contains("--allow-destination"));
   }
   CHECK(server.connections() == 0);
-  CHECK(deliver_one(*confined_to({"*", server.url("")}, url)).kind == kDelivered);
-  CHECK_THROWS_AS(confined_to({"*"}, server.url()), ConfigError);
+  CHECK(deliver_one(*confined_to({"http://*:*", server.url("")}, url)).kind == kDelivered);
+  CHECK_THROWS_AS(confined_to({"http://*:*"}, server.url()), ConfigError);
 }
 
 TEST_CASE("confined: an allowed address that is down is reported as down, and not as forbidden") {
@@ -308,8 +308,8 @@ TEST_CASE("confined: an event whose topic would escape the allowed URL path with
 }
 
 TEST_CASE("confined: a program does not inherit the relay's variables") {
-  const ScopedVariable password("WAYBILL_MYSQL_PASSWORD", "sesame");
-  const std::string url = "exec:printenv WAYBILL_MYSQL_PASSWORD";
+  const ScopedVariable password("SHOP_PASSWORD", "sesame");
+  const std::string url = "exec:printenv SHOP_PASSWORD";
   CHECK(deliver_one(*builtin_registry().open(url)).kind == kDelivered);
   CHECK_THAT(deliver_one(*confined_to({url}, url)).reason, Contains("status 1"));
 }

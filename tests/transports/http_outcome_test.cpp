@@ -90,7 +90,7 @@ TEST_CASE("http: a redirect is not followed, and the reason says where it leads"
   HttpServer elsewhere([](const HttpRequest&) { return http_reply(200); });
   const Outcome moved = meet(http_reply(307, {}, "Location: " + elsewhere.url() + "\r\n"));
   CHECK(moved.kind == Kind::unavailable);
-  CHECK_THAT(moved.reason, Contains("307 to " + elsewhere.url()));
+  CHECK_THAT(moved.reason, Contains("307 to " + elsewhere.url("/***")));
   CHECK(elsewhere.requests().empty());
 }
 

@@ -186,12 +186,13 @@ TEST_CASE("http: a header file may override the transport's own headers, with a 
   CHECK_THAT(told, Contains("Idempotency-Key is") && !Contains("Host") && !Contains("hush"));
 }
 
-TEST_CASE("http: a redacted URL hides only the values of query, header and bearer_token") {
+TEST_CASE("http: a redacted URL hides only the values of query, header, bearer_token and template") {
   TransportRegistry transports{"transport"};
   register_builtin_transports(transports);
   for (const OptionSpec& spec : transports.entries().at("https").options) {
     const std::string url = "https://h/?" + std::string{spec.name} + "=";
-    const bool is_secret = spec.name == "query" || spec.name == "header" || spec.name == "bearer_token";
+    const bool is_secret =
+        spec.name == "query" || spec.name == "header" || spec.name == "bearer_token" || spec.name == "template";
     CHECK(redact_url(url + "no") == url + (is_secret ? "***" : "no"));
   }
 }
