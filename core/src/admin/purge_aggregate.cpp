@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "admin/subscription_deliveries.hpp"
+#include "base/erased.hpp"
 #include "store/json_note.hpp"
 #include "subscriptions/history.hpp"
 #include "waybill/admin.hpp"
@@ -23,7 +24,6 @@ namespace {
 
 constexpr std::size_t kEventsAtOnce = 256;
 constexpr std::size_t kEventsPerWalk = 50'000;  ///< This bounds the memory. A larger aggregate takes several walks.
-constexpr const char* kErasedReason = "erased";
 
 class AggregateEraser {
  public:

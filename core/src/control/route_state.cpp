@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/ascii.hpp"
+#include "base/erased.hpp"
 #include "control/stored_name.hpp"
 #include "flow/flow_constants.hpp"
 #include "flow/noted_failing.hpp"
@@ -68,8 +69,9 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
   DestinationState state = route.destination;
   for (const nlohmann::json& old : before) {
     // The last error outlasts a restart, and one that an erasure has cleared does not come back.
-    const bool is_newer = state.last_error_time && state.last_error_time != time_at(old, "error_time");
-    if (is_newer || parse_route_name(old) != route.name) continue;
+    const bool is_erased =
+        text_at(old, "error") == kErasedReason && state.last_error_time == time_at(old, "error_time");
+    if ((state.last_error_time && !is_erased) || parse_route_name(old) != route.name) continue;
     state.last_error = text_at(old, "error");
     state.last_error_time = time_at(old, "error_time");
   }

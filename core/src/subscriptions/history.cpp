@@ -9,6 +9,7 @@
 #include <charconv>
 #include <numeric>
 
+#include "base/erased.hpp"
 #include "base/utf8.hpp"
 #include "fan_out_record.hpp"
 #include "waybill/quoting.hpp"
@@ -237,7 +238,7 @@ void forget_answers_of(Transaction& txn, Id subscription, const std::set<Id>& ev
   }
   // A store may keep no history, and then any last error may be about these events.
   if (!had_any && (txn.tables.keeps_history() || progress.error.empty())) return;
-  if (!progress.down_since && !progress.error.empty()) progress.error = "erased";
+  if (!progress.down_since && !progress.error.empty()) progress.error = kErasedReason;
   txn.edit_progress(subscription) = std::move(progress);
 }
 
