@@ -100,8 +100,8 @@ bool StoreInspector::has_relay(const RouteState* route) const {
   return is_route_lock_held(store_.store_traits(), route == nullptr ? "" : route->pattern.to_string());
 }
 
-// A worker is named `RELAY/NUMBER`, or has a
-// name `HOST:PID:RANDOM` from unique_owner(), which then matches its relay's name up to the last colon.
+// A worker is named `RELAY/NUMBER`, or has a name `HOST:PID:RANDOM` from unique_owner(), which then matches its relay's
+// name up to the last colon.
 const ListedRelay* StoreInspector::relay_of_lease_owner(const std::string& owner) const {
   const ListedRelay* found = nullptr;
   for (const ListedRelay& relay : relays_) {

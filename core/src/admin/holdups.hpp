@@ -89,6 +89,8 @@ class StoreInspector {
   std::map<const RouteState*, std::vector<PartitionLease::Holder>> partition_holders_by_route_;
 };
 
+/// Returns whether the relay runs and delivers the route's events, which a standby does not.
+[[nodiscard]] bool is_active_relay_of(const ListedRelay& relay, const RouteState& route);
 /// Returns its name for a sentence, which says if it is a subscription.
 [[nodiscard]] std::string destination_title(const DestinationHealth& one);
 /// Gives a route or a subscription the status `failing`, `down` or `paused` if its state says so.

@@ -1,6 +1,5 @@
 // What `waybill who` and the dashboard show of the relays: their list, what each holds, and which of them is stalled.
 
-#include <algorithm>
 #include <map>
 
 #include "admin/holdups.hpp"
@@ -70,11 +69,8 @@ RelayList read_relay_list(IEventRepository& store) {
   }
   for (const RouteState& route : inspector.routes()) {
     if (!inspector.stalled_since(route)) continue;
-    const auto is_it = [&](const ListedRoute& own) {
-      return !own.stands_by && own.pattern == route.pattern.to_string();
-    };
     for (ListedRelay& relay : list.relays) {
-      if (!relay.running || std::ranges::none_of(relay.routes, is_it)) continue;
+      if (!admin::is_active_relay_of(relay, route)) continue;
       relay.is_stalled = true;
       if (!store.store_traits().file.empty()) relay.seen.reset();
     }

@@ -21,13 +21,16 @@ bool is_expected_to_deliver(const RouteState& route) {
 }
 
 bool has_served_since(const std::vector<ListedRelay>& relays, const RouteState& route, Timestamp time) {
-  const auto is_it = [&](const ListedRoute& own) { return !own.stands_by && own.pattern == route.pattern.to_string(); };
-  return std::ranges::any_of(relays, [&](const ListedRelay& relay) {
-    return relay.running && relay.started < time && std::ranges::any_of(relay.routes, is_it);
-  });
+  return std::ranges::any_of(
+      relays, [&](const ListedRelay& relay) { return relay.started < time && is_active_relay_of(relay, route); });
 }
 
 }  // namespace
+
+bool is_active_relay_of(const ListedRelay& relay, const RouteState& route) {
+  const auto is_it = [&](const ListedRoute& own) { return !own.stands_by && own.pattern == route.pattern.to_string(); };
+  return relay.running && std::ranges::any_of(relay.routes, is_it);
+}
 
 std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) {
   constexpr std::size_t kRowsCheckedBefore = 100;
