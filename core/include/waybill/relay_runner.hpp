@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "waybill/detail/idle_pace.hpp"
-#include "waybill/detail/periodic_task.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
