@@ -59,8 +59,8 @@ if(WAYBILL_WITH_SQLITE)
     measures/steady.cpp
     measures/wear.cpp
     measures/wire.cpp
-    baselines/bare_loop.cpp
     baselines/naive.cpp
+    baselines/plain_sql.cpp
     tcp_meter.cpp)
   # Its linux/tcp.h defines what netinet/tcp.h does too.
   set_source_files_properties(tcp_meter.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -68,7 +68,7 @@ if(WAYBILL_WITH_SQLITE)
   target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3 waybill::transports)
   if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)
     target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SERVE=1)
-    target_sources(waybill_bench PRIVATE measures/ingest.cpp measures/trouble.cpp measures/views.cpp)
+    target_sources(waybill_bench PRIVATE measures/calls.cpp measures/ingest.cpp measures/trouble.cpp measures/views.cpp)
     target_link_libraries(waybill_bench PRIVATE waybill::server)
   endif()
   if(WAYBILL_WITH_ZMQ)

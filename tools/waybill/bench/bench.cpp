@@ -71,6 +71,10 @@ constexpr Benchmark kBenchmarks[] = {
     {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_disk_wear, kSqliteScheme},
 #endif
 #ifdef WAYBILL_WITH_SERVE
+    {{"calls", "each job through C++, the command and the API, versus plain SQL; only when named"},
+     measure_calls,
+     "sqlite:, mysql: or postgres:",
+     true},
     {{"ingest", "waybill serve with 32 connections versus 32 threads that append directly"},
      measure_ingest,
      kSqliteScheme},

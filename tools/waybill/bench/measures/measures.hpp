@@ -45,6 +45,7 @@ void measure_ingest(Context& context);  // Measuring ingest also needs HTTP.
 void measure_steady_state(Context& context);  // This one runs on any SQL store, in a build with SQLite.
 
 // These run on any SQL store, in a build with SQLite, HTTP and `serve`:
+void measure_calls(Context& context);
 void measure_faulty_webhook_delay(Context& context);
 void measure_monitoring_cost(Context& context);
 

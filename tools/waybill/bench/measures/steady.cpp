@@ -12,7 +12,7 @@
 #include <stdexcept>
 #include <thread>
 
-#include "baselines/bare_loop.hpp"
+#include "baselines/plain_sql.hpp"
 #include "baselines/sqlite_handle.hpp"
 #include "drain.hpp"
 #include "measures/fixture.hpp"
@@ -274,7 +274,7 @@ void measure_steady_state(Context& context) {
   EventGenerator samples{3 * kFirstSampleNumber, 3};
   for (unsigned round = 1; context.store.server() != nullptr && round <= context.rounds; ++round) {
     context.progress("steady: the bare loop, round " + std::to_string(round));
-    rounds.plain_sql_rates.push_back(run_plain_sql_baseline(*context.store.server(), file, samples, rows_per_slice));
+    rounds.plain_sql_rates.push_back(plain_sql_steady_rate(context, file, samples, rows_per_slice));
   }
   context.store.remove(file);
   rounds.rates_without_history = rates_with_immediate_purge(context);
