@@ -122,7 +122,7 @@ constexpr Benchmark kBenchmarks[] = {
     {{"wire", "bytes on the wire for a sensor's readings, over HTTP and to each --broker"},
      measure_bytes_on_wire,
      kSqliteScheme},
-    {{"brokers", "a relay to each --broker versus its bare client library; only with that flag"},
+    {{"brokers", "relay to and consume from each --broker versus its bare client; only with that flag"},
      measure_brokers,
      kSqliteScheme,
      true},

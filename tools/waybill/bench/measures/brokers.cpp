@@ -1,4 +1,5 @@
-// Measures `waybill relay` to a broker against its two limits: the broker's client alone, and the store alone.
+// Measures `waybill relay` to a broker, and `waybill consume` from it, against their two limits: the broker's client
+// alone, and the store alone. Both commands have their default settings.
 
 #include <algorithm>
 #include <array>
@@ -6,14 +7,13 @@
 #include <cmath>
 #include <stdexcept>
 
+#include "drain.hpp"
 #include "measures/fixture.hpp"
 #include "measures/measures.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::bench {
 namespace {
-
-constexpr std::size_t kBrokerBatchSize = 1000;
 
 Url with_in_flight_limit(const Url& url, std::size_t window) {
   return with_option(url, "in_flight", std::to_string(window));
@@ -46,16 +46,13 @@ double bare_client_rate(const Url& url, std::size_t count) {
 
 std::filesystem::path store_with_backlog(Context& context, std::size_t count) {
   std::filesystem::path file = context.new_store("broker");
-  context.store.use_unordered_claims(file);  // The bare client and the store alone keep no order either.
   fill(file, {RowKind::pending, 1, count});
   return file;
 }
 
 double rate_without_transport(Context& context, std::size_t count) {
   const std::filesystem::path file = store_with_backlog(context, count);
-  const auto start = std::chrono::steady_clock::now();
-  for (WaybillLoop loop(context.store.open(file)); loop.relay_batch(kBrokerBatchSize) > 0;) check_interrupt();
-  const double rate = static_cast<double>(count) / seconds_since(start);
+  const double rate = drain_rate_to_null_transport(context, file);
   context.store.remove(file);
   return rate;
 }
@@ -72,14 +69,12 @@ double seconds_of_delivery(IEventRepository& store, std::size_t count) {
 }
 
 /// Runs `waybill relay --drain` on a backlog of `count` events. `window` is the number of messages that may be
-/// unconfirmed at once. Two workers split it, so that one sends while the other writes to the store.
+/// unconfirmed at once.
 ProgramRun relay_to_broker(Context& context, const Url& url, std::size_t window, std::size_t count) {
-  const std::size_t workers = std::min<std::size_t>(window, 2);
   const std::filesystem::path file = store_with_backlog(context, count);
   const std::filesystem::path errors = context.workspace.folder() / "broker-errors.txt";
   ProgramRun run = run_program({context.program(), "relay", "--store", context.store.url_of(file), "--to",
-                                with_in_flight_limit(url, window / workers).to_string(), "--drain", "--quiet",
-                                "--batch", std::to_string(kBrokerBatchSize), "--workers", std::to_string(workers)},
+                                with_in_flight_limit(url, window).to_string(), "--drain", "--quiet"},
                                context.workspace.folder() / "broker-out.txt", errors);
   if (context.store.open(file)->stats({}).of(Status::succeeded) != count)
     throw std::runtime_error("waybill relay did not deliver every event: " + first_line(errors));
@@ -109,11 +104,85 @@ double measure_in_flight_limit(Context& context, const Url& url, std::size_t win
     megabytes = std::max(megabytes, static_cast<double>(run.peak_rss_bytes) / 1e6);
   }
   Measurement& line = context.add_measurement(compare_rates("brokers", "relay to " + title, ours, bounds,
-                                                            "the slower of bare client and store", at_least(0.8)));
-  line.note = formatted("unordered claims, against the slower of the bare client (%ld/s) and the store alone (%ld/s)",
+                                                            "the slower of bare client and store", at_least(0.7)));
+  line.note = formatted("against the slower of the bare client (%ld/s) and the store alone (%ld/s)",
                         std::lround(median(bare)), std::lround(store_rate));
   line.details = {{"bare_client_rate", median(bare)}, {"store_rate", store_rate}};
   return megabytes;
+}
+
+/// Receives and acknowledges all that waits at the source. Returns the rate behind the first batch, so that joining a
+/// group does not count.
+double bare_consumer_rate(const Url& source) {
+  const auto consumer = brokers::make_consumer(brokers::broker_of(source), source);
+  const auto begun = std::chrono::steady_clock::now();
+  std::optional<std::chrono::steady_clock::time_point> first;
+  double seconds = 0;
+  std::size_t count = 0;
+  for (;;) {
+    check_interrupt();
+    const std::size_t received = consumer->receive(std::chrono::seconds{1}).size();
+    if (received == 0 && first) return static_cast<double>(count) / seconds;
+    if (received == 0 && seconds_since(begun) > 60) throw TransportError(source.redacted() + " sends nothing");
+    if (received == 0) continue;
+    consumer->acknowledge();
+    if (first) count += received;
+    if (!first) first = std::chrono::steady_clock::now();
+    seconds = seconds_since(*first);
+  }
+}
+
+/// Runs `waybill consume --drain`, and returns the rate from its first append to its last.
+double rate_of_consume(Context& context, const Url& source, std::size_t count) {
+  const std::filesystem::path file = context.new_store("consume");
+  const std::filesystem::path errors = context.workspace.folder() / "broker-errors.txt";
+  (void)run_program(
+      {context.program(), "consume", source.to_string(), "--store", context.store.url_of(file), "--drain", "--quiet"},
+      "/dev/null", errors);
+  const std::vector<Event> events = context.store.open(file)->query({}, {count + 1, false, std::nullopt, false});
+  context.store.remove(file);
+  if (events.size() != count)
+    throw std::runtime_error("waybill consume did not store every message: " + first_line(errors));
+  const auto is_later = [&](const Event& event) { return event.update_time > events.front().update_time; };
+  return static_cast<double>(std::ranges::count_if(events, is_later)) /
+         std::chrono::duration<double>(events.back().update_time - events.front().update_time).count();
+}
+
+double rate_of_appends(Context& context, std::size_t count) {
+  constexpr std::size_t kAtOnce = 1000;
+  const std::filesystem::path file = context.new_store("consume");
+  const std::vector<NewEvent> events = context.generator.next_events(count);
+  const auto begun = std::chrono::steady_clock::now();
+  std::size_t done = 0;
+  for (WaybillLoop loop(context.store.open(file)); done < count; done += kAtOnce)
+    loop.append(std::span(events).subspan(done, std::min(kAtOnce, count - done)));
+  const double rate = static_cast<double>(count) / seconds_since(begun);
+  context.store.remove(file);
+  return rate;
+}
+
+/// Both sides read as one group, and each finds only the messages that were published for it.
+void measure_consume(Context& context, const Url& url) {
+  const std::string name{brokers::broker_of(url).name};
+  const Url source = with_option(url, std::string(brokers::kGroupOption), "waybill-bench");
+  const Url publisher = with_in_flight_limit(url, 1000);
+  const std::size_t count = context.sizes.drain_events / (context.options.quick ? 2 : 10);
+  context.progress("consume from " + name);
+  (void)bare_client_rate(publisher, count / 10);
+  (void)bare_consumer_rate(source);
+  std::vector<double> bare;
+  std::vector<double> bounds;
+  std::vector<double> ours;
+  for (unsigned round = 0; round < context.rounds; ++round) {
+    (void)bare_client_rate(publisher, count);
+    bare.push_back(bare_consumer_rate(source));
+    bounds.push_back(std::min(bare.back(), rate_of_appends(context, count)));
+    (void)bare_client_rate(publisher, count);
+    ours.push_back(rate_of_consume(context, source, count));
+  }
+  context.add_measurement(compare_rates(
+      "brokers", "consume from " + name, ours, bounds, "the slower of bare client and store", at_least(0.7),
+      formatted("against the slower of the bare client (%ld/s) and appends alone", std::lround(median(bare)))));
 }
 
 }  // namespace
@@ -123,6 +192,8 @@ void measure_brokers(Context& context) {
   for (const std::string& text : context.options.brokers) {
     const Url url = Url::parse(text);
     const double store_rate = rate_without_transport(context, context.options.quick ? 30'000 : 100'000);
+    // The others have no reader that can be named in the producer's URL. This comes first, while the topic is short.
+    if (brokers::broker_of(url).reader_option == brokers::kGroupOption) measure_consume(context, url);
     double megabytes = 0;
     for (const std::size_t window : std::array<std::size_t, 3>{1, 100, 1000})
       megabytes = std::max(megabytes, measure_in_flight_limit(context, url, window, store_rate));

@@ -270,8 +270,10 @@ std::vector<Job> change_jobs() {
         {"API", by_api_for_all("/api/v1/cancel")}}},
       {"retry",
        "publish_status = 3, retry_count = max_retry_count, fail_reason = 'HTTP 500'",
-       Status::failed,
-       by_sql([](PlainSql& sql) { return sql.update_next("retry_count = 0, next_retry_time = update_time"); }),
+       Status::pending,
+       by_sql([](PlainSql& sql) {
+         return sql.update_next("publish_status = 0, retry_count = 0, next_retry_time = update_time");
+       }),
        {{"C++", by_library([](IEventRepository& store) { retry_events(store, {}); })},
         {"command", by_command({"retry", "--all"})},
         {"API", by_api_for_all("/api/v1/retry")}}},
