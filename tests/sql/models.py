@@ -139,16 +139,19 @@ case("restart_wait", rows(lambda e: (e.id, e.publish_status, e.next_retry_time) 
 
 # --- upkeep, inbox, notes
 
-change("cancel_row", lambda e: is_in(e, PENDING, FAILED), [NOW, "why"], ["why"])
-change("requeue_row", lambda e: is_in(e, FAILED), [NOW], [])
+case("cancel_rows", rows(lambda e: e.id in SOME and is_in(e, PENDING, FAILED)), sqlite=[SOME_JSON, NOW, "why"],
+     mysql=["why"])
+case("requeue_rows", rows(lambda e: e.id in SOME and is_in(e, FAILED)), sqlite=[SOME_JSON, NOW], mysql=[])
+case("payload_sizes", rows(lambda e: e.id in SOME), sqlite=[SOME_JSON])
 case("replace_dead", rows(lambda e: e.id == ONE and is_in(e, FAILED)),
      ["new", "ORDER", "1", "PAID", 1, "shop", "MQ", None, None, "{}", None, None, None, 5, NOW, NOW, NOW, ONE])
-case("reschedule_row", rows(lambda e: e.id == ONE and is_in(e, PENDING, DONE, FAILED, CANCELLED)), sqlite=[ONE, FAR],
-     names={"pending": "0"})
+case("reschedule_rows", rows(lambda e: e.id in SOME and is_in(e, PENDING, DONE, FAILED, CANCELLED)),
+     sqlite=[SOME_JSON, FAR], names={"pending": "0"})
 case("reschedule_rows", rows(lambda e: e.id in SOME and is_in(e, DONE)), mysql=[DONE], names={"pending": "0"})
-case("set_due_row", rows(lambda e: e.id == ONE and is_in(e, PENDING)), sqlite=[ONE, NOW, FAR], names={"pending": "0"})
-case("set_due_rows", rows(lambda e: e.id in SOME and is_in(e, PENDING)), mysql=[FAR], names={"pending": "0"})
+case("set_due_rows", rows(lambda e: e.id in SOME and is_in(e, PENDING)), sqlite=[SOME_JSON, NOW, FAR], mysql=[FAR],
+     names={"pending": "0"})
 change("delete_rows", lambda e: True, [], [99])
+case("delete_range", rows(lambda e: 4 <= e.id <= 9), sqlite=[4, 9])
 change("archive_copy", lambda e: True, [NOW], [], after="DELETE FROM biz_outbox_event_archive")
 case("still_finished", rows(lambda e: e.id in SOME and e.publish_status in (DONE, CANCELLED) and e.update_time < NOW),
      sqlite=[NOW, SOME_JSON])
@@ -468,6 +471,5 @@ case("latest_change", latest(lambda e: e.id <= ONE, lambda e: e.update_time - 14
 case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), [NOW, 99])
 case("count_finished", counts(lambda e: is_final(e) and e.update_time < NOW), mysql=[NOW, 99],
      after="UPDATE biz_outbox_event SET published_time = update_time, update_time = update_time - INTERVAL 8 HOUR")
-case("count_newer", counts(lambda e: e.id > ONE), sqlite=[ONE, 9999])
 case("finished_between", rows(lambda e: e.id > ONE and is_final(e) and PAST <= e.update_time < LATER, limit=LIMIT),
      [ONE, PAST, LATER, LIMIT])

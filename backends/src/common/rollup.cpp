@@ -46,9 +46,15 @@ void book_purged(Statements& statements, const char* table, std::int64_t cursor,
 }
 
 // On MySQL, the count as a LIMIT keeps the DELETE of a range from waiting for the lock of the row behind it.
-void delete_part(Statements& statements, std::string_view name, const IdPart& part) {
-  if (!statements.driver().list_places) return statements.remove(statements.text(name), part.ids);
-  part.bind(statements.get_for(part, statements.text(name))).add(part.ids.size()).run();
+void delete_part(Statements& statements, EventTable table, const IdPart& part) {
+  const bool archived = table == EventTable::archive;
+  const std::string_view text = statements.text(archived ? "purge_archived" : "delete_rows");
+  if (statements.driver().list_places)
+    part.bind(statements.get_for(part, text)).add(part.ids.size()).run();
+  else if (part.is_range)
+    part.bind(statements.get_on(statements.text("delete_range"), archived ? kArchiveTable : kMainTable)).run();
+  else
+    statements.remove(text, part.ids);
 }
 
 }  // namespace
@@ -163,7 +169,7 @@ void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, s
   for (const IdPart& part : id_parts(ids)) {
     if (!archived) note_gone(statements, part.ids);
     book_purged(statements, archived ? kArchiveTable : kMainTable, cursor, part);
-    delete_part(statements, archived ? "purge_archived" : "delete_rows", part);
+    delete_part(statements, table, part);
   }
 }
 
@@ -172,7 +178,7 @@ void purge_delivered_rows(Statements& statements, std::int64_t cursor, std::span
   statements.named("note_gone_at").add(last.time.time_since_epoch().count()).add_id(last.id).run();
   for (const IdPart& part : id_parts(ids)) {
     book_purged(statements, kMainTable, cursor, part, Status::succeeded);
-    delete_part(statements, "delete_rows", part);
+    delete_part(statements, EventTable::main, part);
   }
 }
 

@@ -28,7 +28,8 @@ namespace waybill::sqlite {
 
 [[nodiscard]] std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page);
 /// Returns whether the event with this id matches the filter now. Call it within read() or write().
-[[nodiscard]] bool still_matches(Store& store, const EventFilter& filter, std::int64_t id);
+[[nodiscard]] std::vector<std::int64_t> still_matching(Store& store, const EventFilter& filter,
+                                                       std::span<const std::int64_t> ids);
 [[nodiscard]] Stats count_events(Store& store, const StatsRequest& request);
 /// Returns whether the statement `count_by_indexes` serves the table.
 [[nodiscard]] bool counts_by_indexes(Store& store);

@@ -285,10 +285,12 @@ void scan_events(Store& store, const EventFilter& filter, Page& rest, const Summ
   }
 }
 
-bool still_matches(Store& store, const EventFilter& filter, std::int64_t id) {
-  std::vector<Event> events;
-  run_list({&store.rows(), texts::list_by_id, {id, id}}, filter, {1, false, std::nullopt, false}, store.now(), events);
-  return !events.empty();
+std::vector<std::int64_t> still_matching(Store& store, const EventFilter& filter, std::span<const std::int64_t> ids) {
+  constexpr std::string_view kAmong = "id IN (SELECT value FROM json_each(?1)) AND +id >= ?17";
+  Statement& list = store.rows().get(
+      texts::list_by_id, "ids", {{"columns", "id"}, {"filter", texts::filter}, {"page", kAmong}, {"direction", "ASC"}});
+  add_filter(list.add_list(ids), filter, store.now());
+  return integers(list.add(ids.size(), kLowestId));
 }
 
 bool counts_by_indexes(Store& store) {

@@ -59,9 +59,7 @@ class Store final : public backends::OpenStore {
     std::size_t claim_limit_on_full_disk{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
     bool published_index{false};                     ///< The index for replays is known to exist.
     bool changed_since_last_claim{true};             ///< This connection has changed something since its last claim.
-    bool had_wal_at_open{false};              ///< The file had a WAL when it was opened, so it had not been closed.
-    std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
-    std::size_t removals_owed{0};             ///< How many more to remove to stay ahead of the writers.
+    bool had_wal_at_open{false};  ///< The file had a WAL when it was opened, so it had not been closed.
     DeferredWrites deferred{};
     DropRisk drop_risk{};
   };

@@ -1,5 +1,5 @@
 #include <algorithm>
-#include <thread>
+#include <utility>
 
 #include "common/claim/repetitions.hpp"
 #include "common/counters.hpp"
@@ -11,6 +11,7 @@
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_operations.hpp"
+#include "sqlite/sqlite_writer.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -25,12 +26,8 @@ using backends::Priority;
 constexpr std::int64_t kBytesReturned = 8 << 20;
 constexpr std::size_t kPartEvents = 1000;
 constexpr std::size_t kPartBytes = 4U << 20;
-constexpr std::size_t kBackgroundEvents = 500;
-constexpr std::size_t kFewestBackgroundEvents = 64;
-constexpr std::size_t kBackgroundBytes = 256U << 10;
-constexpr int kBackgroundWalPages = 100;
-/// SQLite's busy handler sleeps so long at most in the first 18 ms of a wait, so such a waiter wakes within the pause.
-constexpr std::chrono::milliseconds kOthersTurn{10};
+/// The longest that maintenance waits for the lock to checkpoint a file that it has shrunk.
+constexpr std::chrono::milliseconds kCheckpointPatience{10};
 
 struct Found {
   std::int64_t id;
@@ -46,51 +43,25 @@ struct Chore {
   Priority priority{Priority::foreground};
 };
 
-/// Behind a transaction in the background. A checkpoint holds writers, too, so it comes while it is small, and apart.
-void make_way(Store& store) {
-  if (store.connection().wal_pages() < kBackgroundWalPages) return;
-  std::this_thread::sleep_for(kOthersTurn);
-  store.connection().try_checkpoint(kOthersTurn);
-}
-
-/// The application waits for a whole part. So in the background a part is only as large as it must be to keep up: each
-/// event that is written lets two go. Call it in the transaction of a part of `count` events.
-void note_background_part(Store& store, std::size_t count) {
-  Store::Session& session = store.session();
-  const std::int64_t id = std::exchange(session.id_at_last_part, last_event_id(store.rows()));
-  Statement& newer = store.table().upkeep().get(texts::count_newer).add(id, kPartEvents);
-  const auto written = static_cast<std::size_t>(first_integer(newer).value_or(0));
-  session.removals_owed -= std::min(session.removals_owed, count);
-  session.removals_owed = std::min(session.removals_owed + 2 * written, 2 * kPartEvents);
-}
-
-std::size_t events_of_next_part(Store& store, Priority priority) {
-  if (priority == Priority::foreground) return kPartEvents;
-  return std::clamp(store.session().removals_owed / 2, kFewestBackgroundEvents, kPartEvents);
-}
+/// Maintenance does not sync, which would take longer than its work. What a power cut undoes, the next pass repeats.
+Sync sync_for(Priority priority) { return priority == Priority::background ? Sync::later : Sync::now; }
 
 std::size_t change_in_parts(Store& store, const Chore& chore, std::span<const Found> found) {
   std::size_t changed = 0;
-  const bool background = chore.priority == Priority::background;
-  std::size_t most = events_of_next_part(store, chore.priority);
-  const std::size_t most_bytes = background ? kBackgroundBytes : kPartBytes;
+  std::size_t most = kPartEvents;
   do {
     Ids ids;
-    for (std::size_t bytes = 0; ids.size() < std::min(most, found.size()) && bytes < most_bytes;) {
+    for (std::size_t bytes = 0; ids.size() < std::min(most, found.size()) && bytes < kPartBytes;) {
       bytes += found[ids.size()].bytes;
       ids.push_back(found[ids.size()].id);
     }
     const std::size_t done = store.fitting(ids.size(), chore.last_resort, [&](std::size_t count) {
       ids.resize(count);
-      changed += store.write_for(chore.purpose, chore.doing, [&] {
-        if (background) note_background_part(store, count);
-        return chore.change(ids);
-      });
+      changed += store.write_for(
+          chore.purpose, chore.doing, [&] { return chore.change(ids); }, sync_for(chore.priority));
     });
     found = found.subspan(done);
-    most = std::min(events_of_next_part(store, chore.priority), 2 * done);
-    if (background) make_way(store);
-    if (background && !found.empty()) std::this_thread::sleep_for(kOthersTurn);
+    most = std::min(kPartEvents, 2 * done);
   } while (!found.empty());
   return changed;
 }
@@ -110,19 +81,16 @@ std::size_t look_after(Store& store, const Chore& chore) {
 }
 
 std::size_t change_rows(Store& store, const EventFilter& filter, const EventChange& change, const Ids& ids) {
-  constexpr std::array<std::string_view, 4> kTexts{texts::requeue_row, texts::cancel_row, texts::reschedule_row,
-                                                   texts::set_due_row};
+  constexpr std::array<std::string_view, 4> kTexts{texts::requeue_rows, texts::cancel_rows, texts::reschedule_rows,
+                                                   texts::set_due_rows};
   store.reserve().expect_rows(ids.size());
+  Statement& rows =
+      store.rows().get(update_for(store.rows(), kTexts[static_cast<std::size_t>(change.kind)], ids.size()));
+  rows.add_list(ids).add(store.now());
   const std::string kept = store.reserve().reason_to_keep(change.reason);
-  const Timestamp time = store.now();
-  std::size_t count = 0;
-  for (const std::int64_t id : ids) {
-    Statement& row = store.rows().get(kTexts[static_cast<std::size_t>(change.kind)]);
-    row.add(id, time);
-    if (change.kind == EventChange::Kind::cancel) row.add(kept);
-    if (change.kind == EventChange::Kind::set_due_time) row.add(change.due);
-    count += row.run();
-  }
+  if (change.kind == EventChange::Kind::cancel) rows.add(kept);
+  if (change.kind == EventChange::Kind::set_due_time) rows.add(change.due);
+  const std::size_t count = rows.run();
   store.table().show(ids);
   if (change.kind != EventChange::Kind::requeue) backends::note_changed(store.table(), ids);
   if (std::none_of(filter.statuses.begin(), filter.statuses.end(), is_final)) return count;
@@ -214,16 +182,11 @@ std::size_t change_events(Store& store, const EventFilter& filter, const EventCh
   }
   const auto search = [&] {
     std::vector<Found> found;
-    for (const std::int64_t id : matching(limit)) {
-      Statement& size =
-          store.rows().get(texts::find_by_id, "size", {{"columns", "length(CAST(event_payload AS BLOB))"}});
-      found.push_back({id, static_cast<std::size_t>(first_integer(size.add(id)).value_or(0))});
-    }
+    add_resting(store.rows().get(texts::payload_sizes).add_list(matching(limit)), found);
     return found;
   };
-  const auto write = [&](Ids ids) {
-    std::erase_if(ids, [&](std::int64_t id) { return !still_matches(store, filter, id); });
-    return change_rows(store, filter, change, ids);
+  const auto write = [&](const Ids& ids) {
+    return change_rows(store, filter, change, still_matching(store, filter, ids));
   };
   return look_after(store, {doing, Purpose::change, purge_for_room, search, write});
 }
@@ -258,7 +221,6 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
   if (store.guarded("purge", [&] { return store.table().traits().archive; })) {
     purged = purge_booked(store, scope, before, limit, priority);
   } else {
-    if (priority == Priority::background) limit = std::min(limit, kBackgroundEvents);
     // Counted without the lock, so that the search under it ends with the last of them.
     const std::size_t due =
         store.read("purge", [&] { return count_finished(store.table(), Removal::purge, before, limit, scope); });
@@ -269,9 +231,8 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
         end_purge(store, scope.rest && due < limit, before, priority);
         return count;
       };
-      purged = store.write_for(Purpose::remove, "purge", remove);
+      purged = store.write_for(Purpose::remove, "purge", remove, sync_for(priority));
     });
-    if (priority == Priority::background) make_way(store);
   }
   if (priority == Priority::background) return purged;
   while (purged == 0 && store.reserve().is_low() && shrink_file(store) != 0) continue;  // there it goes in small steps
@@ -329,8 +290,9 @@ std::size_t return_unused(Store& store, std::size_t pages) {
   if (spare <= 0 || pages == 0) return 0;
   const std::size_t returned =
       shrink_file(store, static_cast<std::int64_t>(std::min(pages, static_cast<std::size_t>(spare))));
-  std::this_thread::sleep_for(kOthersTurn);
-  store.connection().try_checkpoint(kOthersTurn);  // which is what cuts the file
+  // A checkpoint is what cuts the file. It holds up writers, so only the last step makes one, unless space is short.
+  if (std::cmp_greater_equal(returned, spare) || store.reserve().is_low())
+    store.connection().try_checkpoint(kCheckpointPatience);
   return returned;
 }
 

@@ -2,8 +2,9 @@
 // returns unused space, and updates the daily counts.
 //
 // It works in steps, each followed by a pause in which other writers get the database. No fixed step size would suit
-// both a small device and a busy server, so run_in_adaptive_steps() adapts the size to the time that a step takes. A
-// removal starts gently, and speeds up only if it turns out to have much to do.
+// both a small device and a busy server, so steps adapt to the time that they take. That alone would let a busy store
+// grow without end. So a removal also owes two events for each one that is written while it runs, and while it owes
+// any, its steps are as large as the debt and its pauses as short as can be.
 //
 // Cleaners with the same retention elect one of them through a lease in a metadata entry. The lease only avoids
 // duplicate work. Nothing depends on it for safety.
@@ -24,31 +25,11 @@ namespace {
 
 /// A step covers at least this many events or pages. Smaller steps save nothing, as the commit then dominates.
 constexpr std::size_t kMinItemsPerStep = 32;
+constexpr std::size_t kMaxItemsPerStep = 1000;
 /// The shortest pause is longer than SQLite's busy handler sleeps after waiting for one step, so a waiting writer gets
 /// in.
 constexpr Duration kMinPauseBetweenSteps = std::chrono::milliseconds{12};
 constexpr Duration kMaxPauseBetweenSteps = std::chrono::seconds{1};
-
-/// How large steps may become, and how long the cleaner pauses after each.
-struct CleanupPace {
-  std::size_t max_items_per_step;  ///< The most events or pages in one step.
-  Duration target_step_duration;
-  int pause_percent_of_step;  ///< The pause, as a percentage of the step's duration.
-
-  [[nodiscard]] Duration pause_after_step(Duration took) const {
-    return std::clamp(took * pause_percent_of_step / 100, kMinPauseBetweenSteps, kMaxPauseBetweenSteps);
-  }
-};
-/// The cleaner works a quarter of the time, because above a third all of Waybill's SQLite writers pause for others.
-constexpr CleanupPace kGentlePace{200, std::chrono::milliseconds{5}, 300};
-/// Removing an event costs about as much as delivering it, so to keep up with a busy relay the cleaner must work most
-/// of the time. That is tolerable, because on a server it locks only finished rows, and SQLite divides a step into
-/// short transactions with pauses.
-constexpr CleanupPace kCatchUpPace{1000, std::chrono::seconds{1}, 5};
-/// A removal holds the lock that the subscriptions need for each batch, so it leaves them half of the time.
-constexpr CleanupPace kCatchUpPaceWithSubscriptions{1000, std::chrono::milliseconds{100}, 100};
-/// A removal that is not done after this many steps switches to a catch-up pace.
-constexpr int kStepsBeforeCatchUpPace = 10;
 constexpr Duration kMaxCleanerLeaseDuration = std::chrono::minutes{20};
 
 std::string cleaner_lease_entry_name(const Retention& retention) {
@@ -65,19 +46,59 @@ Timestamp cleaner_lease_end(const std::string& text) {
   return parse_time(text.substr(0, text.find(' '))).value_or(Timestamp{});
 }
 
+/// The cleaner works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause.
+Duration pause_after_step(Duration took) { return std::clamp(3 * took, kMinPauseBetweenSteps, kMaxPauseBetweenSteps); }
+
+/// Counts the events that a removal owes. It tells new events by their ids, so it sees those of every writer.
+class RemovalDebt {
+ public:
+  explicit RemovalDebt(IEventRepository& store) : store_(store), newest_id_(read_newest_id()) {}
+
+  /// Returns the debt after a step that has removed so many events.
+  std::size_t after_step(std::size_t removed) {
+    std::size_t written = 0;
+    store_.scan({}, {kMaxDebt / kRemovalsPerNewEvent, false, newest_id_, false}, [&](const EventSummary& event) {
+      newest_id_ = event.id;
+      ++written;
+      return true;
+    });
+    if (written * kRemovalsPerNewEvent == kMaxDebt) newest_id_ = read_newest_id();
+    owed_ = std::min(owed_ + written * kRemovalsPerNewEvent, kMaxDebt);
+    return owed_ -= std::min(owed_, removed);
+  }
+
+ private:
+  /// With two, a pass takes no longer than the pause before it, and so no event stays beyond two such pauses.
+  static constexpr std::size_t kRemovalsPerNewEvent = 2;
+  /// After a burst, the cleaner soon goes back to its own pace.
+  static constexpr std::size_t kMaxDebt = 10 * kMaxItemsPerStep;
+
+  std::optional<std::int64_t> read_newest_id() {
+    const std::vector<Event> newest = store_.query({}, {1, true, std::nullopt, false});
+    return newest.empty() ? std::nullopt : std::optional(newest.front().id);
+  }
+
+  IEventRepository& store_;
+  std::optional<std::int64_t> newest_id_;
+  std::size_t owed_{0};
+};
+
 /// Repeats `step` until it does nothing or `rest` returns false, and adds its results to `total`. Steps grow while they
-/// are quicker than the pace wants, and shrink otherwise. The caller may change `pace` between steps.
-void run_in_adaptive_steps(IEventRepository& clock, const CleanupPace& pace, std::size_t& total,
-                           const Janitor::Rest& rest, const std::function<std::size_t(std::size_t)>& step) {
-  for (std::size_t most = kMinItemsPerStep;;) {
-    const Timestamp begun = clock.now();
-    const std::size_t done = step(most);
-    const Duration took = clock.now() - begun;
+/// are quick, and shrink otherwise.
+void run_in_steps(IEventRepository& store, std::optional<RemovalDebt> debt, std::size_t& total,
+                  const Janitor::Rest& rest, const std::function<std::size_t(std::size_t)>& step) {
+  // A step holds up all writers of a file. On a server it locks only finished rows, and the subscriptions.
+  const Duration target = std::chrono::milliseconds{store.store_traits().file.empty() ? 50 : 2};
+  for (std::size_t most = kMinItemsPerStep, owed = 0;;) {
+    const Timestamp begun = store.now();
+    const std::size_t done = step(std::clamp(owed, most, kMaxItemsPerStep));
+    const Duration took = store.now() - begun;
     total += done;
-    if (done == 0 || !rest(pace.pause_after_step(took))) return;
-    const std::size_t more = took < pace.target_step_duration / 4 ? most : most / 4;
-    most = std::clamp(took < pace.target_step_duration ? most + more : most - most / 4, kMinItemsPerStep,
-                      pace.max_items_per_step);
+    if (done == 0) return;
+    if (debt) owed = debt->after_step(done);
+    if (!rest(owed != 0 ? kMinPauseBetweenSteps : pause_after_step(took))) return;
+    const std::size_t more = took < target / 4 ? most : most / 4;
+    most = std::clamp(took < target ? most + more : most - most / 4, kMinItemsPerStep, kMaxItemsPerStep);
   }
 }
 
@@ -108,7 +129,7 @@ RetentionCleanerReport Janitor::pass() {
   attempt([&] { remove(Removal::archive, report.archived); });
   const Rest rest = [this](Duration pause) { return pause_and_renew_lease(pause); };
   const auto shrink = [this](std::size_t most) { return store_.services().return_space(most); };
-  attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
+  attempt([&] { run_in_steps(store_, std::nullopt, report.pages, rest, shrink); });
   attempt([&] { roll_up_daily_counts(report.days); });  // Last, because only this knows when its step is the last one.
   if (report.errors.empty()) return report;
   admin::record_maintenance_failure(store_, options_.retention, report.errors.front().what());
@@ -175,13 +196,9 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   if (!store_.services().has_undated() && store_.services().count_due(removal, before, 1) == 0) return;
   is_pass_ended_ = !acquire_or_renew_lease();
   if (is_pass_ended_) return;
-  CleanupPace pace = kGentlePace;
-  int steps = 0;
   const Rest rest = [this](Duration pause) { return pause_and_renew_lease(pause); };
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
-  run_in_adaptive_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
-    if (++steps == kStepsBeforeCatchUpPace)
-      pace = notes::kSubscriptions.read(store_).empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
+  run_in_steps(store_, RemovalDebt(store_), total, rest, [&](std::size_t most) -> std::size_t {
     const std::optional<Duration> age = current_retention_age(removal);
     if (!age) return 0;
     const Timestamp still_before = std::min(before, store_.now() - *age);
@@ -197,7 +214,7 @@ void Janitor::roll_up_daily_counts(std::size_t& total) {
     const RollupResult result = store_.rollup(kDaysAtOnce);
     const Duration took = store_.now() - begun;
     total += result.days;
-    if (result.more && pause_and_renew_lease(kGentlePace.pause_after_step(took))) continue;
+    if (result.more && pause_and_renew_lease(pause_after_step(took))) continue;
     // A drain waits for the end of its pass, so no pause follows the last step.
     if (!result.more && result.days != 0) (void)acquire_or_renew_lease();
     return;

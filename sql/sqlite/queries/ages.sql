@@ -9,10 +9,6 @@ SELECT max(update_time) FROM (SELECT update_time FROM biz_outbox_event WHERE id 
 SELECT count(*) FROM (
     SELECT 1 FROM {table} WHERE (+publish_status = 2 OR +publish_status = 4) AND update_time < ?1{unowed} LIMIT ?2)
 
--- name: count_newer
--- ?1 behind this id, ?2 limit. Rows are counted, because an application's own ids have gaps.
-SELECT count(*) FROM (SELECT 1 FROM biz_outbox_event NOT INDEXED WHERE id > ?1 LIMIT ?2)
-
 -- name: finished_between
 -- ?1 behind this id, ?2 from, ?3 until, ?4 limit.
 SELECT id FROM {table} NOT INDEXED

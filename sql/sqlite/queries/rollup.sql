@@ -75,9 +75,11 @@ ON CONFLICT DO UPDATE SET event_count = excluded.event_count, update_time = excl
 -- name: note_gone
 -- ?1 ids as JSON: keeps the position of the last one that was delivered, unless a later one is known.
 INSERT INTO waybill_note (name, value)
-SELECT 'gone', printf('%020d.%020d', last_publish_time, id) FROM biz_outbox_event
-WHERE id IN (SELECT value FROM json_each(?1)) AND publish_status = 2 AND deleted = 0
-ORDER BY last_publish_time DESC, id DESC LIMIT 1
+SELECT 'gone', printf('%020d.%020d', last_publish_time, id)
+FROM (SELECT last_publish_time, id FROM biz_outbox_event
+      WHERE id IN (SELECT value FROM json_each(?1)) AND publish_status = 2 AND deleted = 0
+      ORDER BY last_publish_time DESC, id DESC LIMIT 1)
+WHERE true
 ON CONFLICT (name) DO UPDATE SET value = max(value, excluded.value)
 
 -- name: create_time_index

@@ -1,31 +1,36 @@
 -- Upkeep: retry, cancel, archive and purge. {unowed}: see common/subscription_tables.hpp.
 
--- name: requeue_row
--- ?1 id, ?2 now.
-UPDATE biz_outbox_event
+-- name: requeue_rows
+-- ?1 ids as JSON, ?2 now.
+UPDATE biz_outbox_event NOT INDEXED
 SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = ?2, update_time = ?2
-WHERE id = ?1 AND {from:requeue} AND deleted = 0
+WHERE id IN (SELECT value FROM json_each(?1)) AND {from:requeue} AND deleted = 0
 
--- name: reschedule_row
--- ?1 id, ?2 now. reschedule() of lifecycle.hpp.
-UPDATE biz_outbox_event
+-- name: reschedule_rows
+-- ?1 ids as JSON, ?2 now. reschedule() of lifecycle.hpp.
+UPDATE biz_outbox_event NOT INDEXED
 SET publish_status = {pending}, retry_count = 0, next_retry_time = ?2, update_time = ?2
-WHERE id = ?1 AND publish_status <> {in_progress} AND deleted = 0
+WHERE id IN (SELECT value FROM json_each(?1)) AND publish_status <> {in_progress} AND deleted = 0
 
--- name: set_due_row
--- ?1 id, ?2 now, ?3 the due time.
-UPDATE biz_outbox_event SET next_retry_time = ?3, update_time = ?2
-WHERE id = ?1 AND publish_status = {pending} AND deleted = 0
+-- name: set_due_rows
+-- ?1 ids as JSON, ?2 now, ?3 the due time.
+UPDATE biz_outbox_event NOT INDEXED SET next_retry_time = ?3, update_time = ?2
+WHERE id IN (SELECT value FROM json_each(?1)) AND publish_status = {pending} AND deleted = 0
 
 -- name: cancel_dead
 -- ?1 id, ?2 now. Policy: a dead event is cancelled; its reason stays.
 UPDATE biz_outbox_event SET publish_status = {to:cancel}, update_time = ?2 WHERE id = ?1 AND {dead}
 
--- name: cancel_row
--- ?1 id, ?2 now, ?3 reason.
-UPDATE biz_outbox_event
+-- name: cancel_rows
+-- ?1 ids as JSON, ?2 now, ?3 reason.
+UPDATE biz_outbox_event NOT INDEXED
 SET publish_status = {to:cancel}, fail_reason = ?3, update_time = ?2, locked_by = NULL, lock_until = NULL
-WHERE id = ?1 AND {from:cancel} AND deleted = 0
+WHERE id IN (SELECT value FROM json_each(?1)) AND {from:cancel} AND deleted = 0
+
+-- name: payload_sizes
+-- ?1 ids as JSON.
+SELECT id, length(CAST(event_payload AS BLOB)) FROM biz_outbox_event
+WHERE id IN (SELECT value FROM json_each(?1)) ORDER BY id
 
 -- name: finished
 -- ?1 before, ?2 limit. +: by id, not by an index of the status, which would read all finished events for each batch.
@@ -62,6 +67,10 @@ ON CONFLICT DO NOTHING
 -- name: delete_rows
 -- ?1 id: run for each.
 DELETE FROM biz_outbox_event WHERE id = ?1
+
+-- name: delete_range
+-- ?1 the first id, ?2 the last.
+DELETE FROM {table} WHERE id BETWEEN ?1 AND ?2
 
 -- name: old_archived
 -- ?1 before, ?2 limit.
