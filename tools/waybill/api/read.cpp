@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <limits>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "api.hpp"
 #include "api_description.hpp"
 #include "output/health_report.hpp"
+#include "output/page_size.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "subscriptions/report.hpp"
+#include "waybill/byte_budget.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/error.hpp"
@@ -25,9 +28,8 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::chrono::seconds kPatience{5};  // with the first count after the start
 constexpr std::chrono::days kDays{30};
-constexpr std::size_t kPageBytes = 4 << 20;        // the event that reaches it is the last of its page
-constexpr std::size_t kRowsAtOnce = 128;           // without payloads, but each may have 64 KiB of headers
-constexpr std::size_t kFirstRowsWithPayloads = 8;  // large ones fill a page with fewer
+constexpr std::size_t kPageBytes = 4 << 20;  // the event that reaches it is the last of its page
+constexpr std::size_t kRowsAtOnce = 128;     // without payloads, but each may have 64 KiB of headers
 
 std::string event_json(const Context& context, Event event, bool payload) {
   if (!context.payloads) event.event_headers.reset();
@@ -89,17 +91,26 @@ HttpResponse show_by_query(const Context& context, const Call& call) {
   return show_event(context, *event_no);
 }
 
-/// By its id, which every table has an index for. false: the event has left the table meanwhile.
-bool fetch_payload(IEventRepository& store, Event& event) {
-  // Ids are signed in some tables and unsigned in others; toward this neighbour neither kind wraps around.
-  const bool from_above = event.id == 0 || event.id == std::numeric_limits<std::int64_t>::min();
-  auto found = store.query({}, {1, from_above, from_above ? event.id + 1 : event.id - 1});
-  if (found.empty() || found.front().id != event.id) return false;
-  event.event_payload = std::move(found.front().event_payload);
-  return true;
+/// Reads the payloads of the first events, as many as fit on a page, and returns how many those are. An event that has
+/// left the table meanwhile is added to `gone`.
+std::size_t fetch_payloads(IEventRepository& store, std::span<Event> events, bool newest_first,
+                           std::set<std::int64_t>& gone) {
+  EventFilter filter;
+  filter.ids.emplace();
+  for (const Event& event : events) filter.ids->push_back(event.id);
+  const Page page{events.size(), newest_first, std::nullopt, true, kPageBytes / 4};
+  std::vector<Event> whole = store.query(filter, page);
+  const bool has_all = !is_full(page, whole);
+  std::size_t count = 0;
+  for (auto next = whole.begin(); count < events.size() && (has_all || next != whole.end()); ++count)
+    if (next != whole.end() && next->id == events[count].id)
+      events[count].event_payload = std::move(next++->event_payload);
+    else
+      gone.insert(events[count].id);
+  return count;
 }
 
-/// Nobody knows how large payloads are before they are read, so they are read one by one.
+/// Nobody knows how large payloads are before they are read, so they are read apart from the search.
 std::string page_json(const Context& context, IEventRepository& store, const Search& search, const Page& wanted) {
   std::string body = R"({"events":[)";
   std::size_t count = 0;
@@ -108,19 +119,24 @@ std::string page_json(const Context& context, IEventRepository& store, const Sea
     if (!part.after_id) return std::move(body) + R"(],"next":null})";
     return std::move(body) + R"(],"next":")" + std::to_string(static_cast<std::uint64_t>(*part.after_id)) + "\"}";
   };
-  for (std::size_t rows = wanted.payloads ? kFirstRowsWithPayloads : kRowsAtOnce;; rows = kRowsAtOnce) {
+  for (std::size_t rows = wanted.payloads ? kFirstEventsWithPayloads : kRowsAtOnce;;) {
     part.limit = std::min(rows, wanted.limit - count + 1);  // one more tells whether there are more
     FoundEvents found = find_events(store, search, part);
-    for (Event& event : found.events) {
+    std::set<std::int64_t> gone;
+    for (std::size_t at = 0, fetched = 0; at < found.events.size(); ++at) {
       if (count == wanted.limit || body.size() >= kPageBytes) return ended();
+      if (wanted.payloads && at == fetched)
+        fetched += fetch_payloads(store, std::span(found.events).subspan(at), wanted.newest_first, gone);
+      const Event& event = found.events[at];
       part.after_id = event.id;
-      if (wanted.payloads && !fetch_payload(store, event)) continue;
+      if (gone.contains(event.id)) continue;
       if (count++ > 0) body += ',';
       body += event_json(context, event, wanted.payloads);
       add_found_deliveries(found, event, body);
     }
     part.after_id = found.next;
     if (found.events.size() < part.limit) return ended();
+    if (wanted.payloads) rows = std::min(next_events_with_payloads(found.events, kPageBytes), kRowsAtOnce);
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "config/arguments.hpp"
 #include "config/filter.hpp"
+#include "output/page_size.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
@@ -28,7 +29,6 @@ Examples:
   waybill list --store sqlite:events.db --status pending --older-than 5m)";
 
 constexpr std::size_t kRowsPerPage = 500;
-constexpr std::size_t kRowsPerPageWithPayloads = 25;  // A database server sends them all, whatever their size.
 constexpr std::size_t kMaxBytesPerPage = 4U << 20;
 
 struct ListOptions {
@@ -70,9 +70,12 @@ int list_events(const ListOptions& options, const Session& session) {
   if (!options.after_id.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options.after_id));
   const std::size_t limit = options.limit == 0 ? SIZE_MAX : options.limit;
   std::size_t shown = 0;
+  FoundEvents found;
   do {
-    page.limit = std::min(page.payloads ? kRowsPerPageWithPayloads : kRowsPerPage, limit - shown);
-    const FoundEvents found = find_events(*store, search, page);
+    page.limit = std::min(page.payloads ? next_events_with_payloads(found.events, kMaxBytesPerPage) : kRowsPerPage,
+                          limit - shown);
+    found = {};
+    found = find_events(*store, search, page);
     for (const Event& event : found.events) {
       if (session.common.json) {
         std::string line = to_json(event, !options.no_payload);
