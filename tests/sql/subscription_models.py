@@ -1,6 +1,6 @@
 """What the statements of subscriptions must select or change."""
 
-from cases import LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, is_in, new, rows, unsettled
+from cases import LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, is_in, new, rows, scheduled, unsettled
 from world import NEVER
 
 
@@ -105,6 +105,8 @@ case("pending_marks", with_marks(lambda e: new(e) and e.id >= ONE and e.retry_co
 for dialect, is_read in (("sqlite", unsettled), ("mysql", lambda e: is_in(e, PENDING))):
     case("pending_marks_before", with_marks(lambda e, read=is_read: read(e) and aggregate(e) == "aa" and e.id <= 9, -1),
          **{dialect: ["a", "a", "a", 9, LIMIT]}, columns=2)
+case("pending_aggregates", lambda w: [*rows(lambda e: new(e) and e.id <= 9, limit=LIMIT)(w),
+                                      *rows(scheduled, by="next_retry_time", limit=LIMIT)(w)], sqlite=[9, LIMIT])
 case("adopted_unmarked", unmarked_rows, ["a", 99])
 case("count_lost", lambda w: [(one, lost) for one in own_table(w) if (lost := len(dropped(w, [one])))],
      sqlite=[SOME_JSON], shows="id, iif(id = 3, 0, json_extract(state, '$.lost'))", columns=2,

@@ -29,11 +29,11 @@ std::size_t count_consecutive_ids(std::span<const std::int64_t> ids) {
 
 // Each part is either one long run of consecutive ids, or a list that collects short runs until a long one begins or
 // the list is full.
-std::vector<IdPart> id_parts(std::span<const std::int64_t> ids) {
+std::vector<IdPart> id_parts(std::span<const std::int64_t> ids, bool with_ranges) {
   std::vector<IdPart> parts;
   for (; !ids.empty(); ids = ids.subspan(parts.back().ids.size())) {
-    std::size_t count = count_consecutive_ids(ids);
-    const bool is_range = count >= kMinIdsPerRange;
+    std::size_t count = with_ranges ? count_consecutive_ids(ids) : std::min(ids.size(), kMaxListPlaceholders);
+    const bool is_range = with_ranges && count >= kMinIdsPerRange;
     while (!is_range && count < std::min(ids.size(), kMaxListPlaceholders)) {
       const std::size_t next = count_consecutive_ids(ids.subspan(count));
       if (next >= kMinIdsPerRange) break;

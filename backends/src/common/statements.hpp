@@ -88,7 +88,7 @@ struct IdPart {
 };
 
 /// Divides the ids into long runs of consecutive ones, and lists of the rest. The parts refer to `ids`, in their order.
-[[nodiscard]] std::vector<IdPart> id_parts(std::span<const std::int64_t> ids);
+[[nodiscard]] std::vector<IdPart> id_parts(std::span<const std::int64_t> ids, bool with_ranges = true);
 
 /// Prepares the statements about one table at their first use, and caches them. Thread-confined. The cache key is the
 /// address of the SQL text, so a text must neither change nor move.

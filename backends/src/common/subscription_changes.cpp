@@ -8,7 +8,6 @@
 
 #include "common/counters.hpp"
 #include "waybill/detail/hash.hpp"
-#include "waybill/subscription_tables.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -44,25 +43,52 @@ void insert_queued_deliveries(Statements& statements, std::int64_t queue, std::s
   });
 }
 
-// Adds the claimed events that have not been offered yet to the queue of changed events. The search for new events
-// finds only pending ones, so it would miss these once they are finished.
+std::vector<ISubscriptionTables::Mark> read_marks(Table& table, std::span<const std::int64_t> ids) {
+  Statements& statements = table.rows();
+  std::vector<ISubscriptionTables::Mark> marks;
+  for (const IdPart& part : subscription_id_parts(statements, ids)) {
+    Statement& query = statements.get_for(part, statements.text("marks_among")).add(table.traits().name);
+    for (const Query row(part.bind(query)); row->next();) marks.push_back({row->integer(0), std::string(row->text(1))});
+  }
+  return marks;
+}
+
+std::vector<std::int64_t> unoffered_ids(Table& table, std::span<const Event> events) {
+  std::vector<std::int64_t> ids;
+  ids.reserve(events.size());
+  for (const Event& event : events) ids.push_back(event.id);
+  std::unordered_map<std::int64_t, std::string> marks;
+  for (ISubscriptionTables::Mark& mark : read_marks(table, ids)) marks.emplace(mark.event, std::move(mark.takers));
+  ids.clear();
+  for (const Event& event : events)
+    if (const auto mark = marks.find(event.id);
+        mark == marks.end() || !is_offered(mark->second, event, has_fixed_create_time(table)))
+      ids.push_back(event.id);
+  return ids;
+}
+
+std::vector<Event> read_offered_keys(Table& table, std::span<const std::int64_t> ids) {
+  Statements& statements = table.rows();
+  std::vector<Event> events;
+  events.reserve(ids.size());
+  for (const IdPart& part : id_parts(ids))
+    for (const Query row(part.bind(statements.get_for(part, statements.text("offered_keys")))); row->next();) {
+      Event& event = events.emplace_back();
+      event.id = row->integer(0);
+      event.event_no = row->text(1);
+      event.create_time = row->time(2);
+      event.aggregate_id = row->text(3);
+      event.event_type = row->text(4);
+    }
+  return events;
+}
+
 void queue_unoffered_claimed_events(Table& table, std::span<const Event> events) {
   if (events.empty()) return;
-  Statements& statements = table.rows();
   const std::string& name = table.traits().name;
-  if_subscribed(statements, name, [&] {
-    std::vector<std::int64_t> unoffered;
-    in_parts(events, [&](std::span<const Event> part) {
-      std::unordered_map<std::int64_t, std::string> marks;
-      Statement& query = statements.named_list("marks_among", part.size());
-      for (const Query row(query.add(name).add_list(part, std::mem_fn(&Event::id))); row->next();)
-        marks.emplace(row->integer(0), row->text(1).substr(0, kMarkPrefixBytes));
-      for (const Event& event : part)
-        if (const auto mark = marks.find(event.id);
-            mark == marks.end() || !is_offered(mark->second, event, has_fixed_create_time(table)))
-          unoffered.push_back(event.id);
-    });
-    insert_queued_deliveries(statements, changed_events_queue_number(name), unoffered, Timestamp{});
+  if_subscribed(table.rows(), name, [&] {
+    insert_queued_deliveries(table.rows(), changed_events_queue_number(name), unoffered_ids(table, events),
+                             Timestamp{});
   });
 }
 

@@ -9,6 +9,7 @@
 #include <bit>
 
 #include "common/table.hpp"
+#include "waybill/subscription_tables.hpp"
 
 namespace waybill::backends {
 
@@ -18,6 +19,18 @@ namespace waybill::backends {
 [[nodiscard]] std::int64_t changed_events_queue_number(const std::string& event_table);
 /// Returns false for a user's table, whose create_time may be a column that the server sets at each update.
 [[nodiscard]] inline bool has_fixed_create_time(const Table& table) { return table.traits().name.empty(); }
+
+/// Divides ids for a statement on the subscriptions' tables. Those of the servers are written for lists alone, to keep
+/// the planner from scanning, and the server from locking gaps.
+[[nodiscard]] inline std::vector<IdPart> subscription_id_parts(const Statements& statements,
+                                                               std::span<const std::int64_t> ids) {
+  return id_parts(ids, !statements.driver().list_places);
+}
+[[nodiscard]] std::vector<ISubscriptionTables::Mark> read_marks(Table& table, std::span<const std::int64_t> ids);
+/// Returns the ids of those events that have not been offered.
+[[nodiscard]] std::vector<std::int64_t> unoffered_ids(Table& table, std::span<const Event> events);
+/// Reads only the columns by which a mark knows its event. Only Waybill's own table has this query.
+[[nodiscard]] std::vector<Event> read_offered_keys(Table& table, std::span<const std::int64_t> ids);
 
 /// Adds the claimed events that have not been offered yet to the queue of changed events. The search for new events
 /// only finds pending ones, so it would miss these once they are finished.

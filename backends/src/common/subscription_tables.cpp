@@ -243,8 +243,7 @@ SubscriptionRows::Counts SqlSubscriptionTables::count(Id subscription) {
 }
 
 std::vector<SubscriptionRows::Mark> SqlSubscriptionTables::marks(IdList events) {
-  const auto read_mark = [](const Statement& row) { return Mark{row.integer(0), std::string(row.text(1))}; };
-  return read_rows_with_ids(open_store_.rows(), "marks_among", event_table(), events, read_mark);
+  return read_marks(open_store_.table(), events);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::marked(const Walk& walk) {
@@ -283,7 +282,9 @@ void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp no
 }
 
 void SqlSubscriptionTables::dequeue(Id subscription, IdList events) {
-  open_store_.rows().run_for_ids(open_store_.rows().text("queue_erase"), events, queue_number_of(subscription));
+  Statements& statements = open_store_.rows();
+  for (const IdPart& part : subscription_id_parts(statements, events))
+    part.bind(statements.get_for(part, statements.text("queue_erase")).add(queue_number_of(subscription))).run();
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription, const Walk& walk) {

@@ -1,8 +1,10 @@
 // Finds the pending events that have not been offered to the subscriptions yet, that is, that no relay has checked
 // against the subscriptions' filters. An offered event has a fan-out record (a mark) that matches its row.
 
+#include <algorithm>
 #include <array>
 #include <list>
+#include <unordered_set>
 
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
@@ -98,6 +100,29 @@ class PredecessorScan {
   std::list<std::int64_t> unoffered_ids_;
 };
 
+/// Finds the unoffered predecessors of `events` by reading all pending events up to the last of them, or returns
+/// nullopt if those are too many. Mostly the routes keep up, so that few events are pending besides these. SQLite can
+/// then do without its index of aggregates, which would make every event dearer to write and to finish.
+std::optional<ISubscriptionTables::Ids> predecessors_among_few(Table& table, std::span<const Event* const> events) {
+  ISubscriptionTables::Ids known;
+  std::unordered_set<std::string_view> aggregates(events.size());
+  for (const Event* event : events) {
+    known.push_back(event->id);
+    aggregates.insert(event->aggregate_id);
+  }
+  std::sort(known.begin(), known.end());
+  const std::size_t most = 256 + 5 * events.size();
+  ISubscriptionTables::Ids earlier;
+  std::size_t count = 0;
+  for (const Query row(table.rows().named("pending_aggregates").add(known.back(), most)); row->next();) {
+    if (++count == most) return std::nullopt;
+    const std::int64_t id = row->integer(0);
+    if (id < known.back() && !std::binary_search(known.begin(), known.end(), id) && aggregates.contains(row->text(1)))
+      earlier.push_back(id);
+  }
+  return unoffered_ids(table, read_offered_keys(table, earlier));
+}
+
 }  // namespace
 
 // Reads the next page of pending events, in the order of due time and id, and returns those that were not offered. It
@@ -125,8 +150,13 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
                                                                    std::size_t limit) {
   Table& table = open_store_.table();
   if (std::optional<Ids> unmarked = table.ids_without_fan_out_record()) return std::move(*unmarked);
-  // A dialect that has this query creates the index when order is first needed.
-  if (!table.rows().driver().text("order_index").empty()) named_statement("order_index").run();
+  if (events.empty()) return {};
+  // A dialect that has this query creates the index only when it is needed.
+  if (!table.rows().driver().text("order_index").empty()) {
+    if (table.rows().texts().is_outbox())
+      if (std::optional<Ids> few = predecessors_among_few(table, events)) return std::move(*few);
+    named_statement("order_index").run();
+  }
   std::vector<const Event*> latest_first(events.begin(), events.end());
   std::sort(latest_first.begin(), latest_first.end(),
             [&](const Event* a, const Event* b) { return is_before(b->id, a->id); });

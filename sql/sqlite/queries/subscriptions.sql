@@ -88,6 +88,14 @@ WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status <> 2 AND publis
   AND id <= ?
 ORDER BY id DESC LIMIT ?
 
+-- name: pending_aggregates
+-- ?1 up to this id, ?2 limit of each part. Events with a due time are indexed by it, so their ids are not bounded.
+SELECT * FROM (SELECT id, aggregate_id FROM biz_outbox_event INDEXED BY idx_outbox_new
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL AND id <= ?1 LIMIT ?2)
+UNION ALL
+SELECT * FROM (SELECT id, aggregate_id FROM biz_outbox_event INDEXED BY idx_outbox_new
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time >= -9223372036854775807 LIMIT ?2)
+
 -- name: marks_among
 -- ? event table, ids.
 SELECT event_id, takers FROM waybill_subscription_mark

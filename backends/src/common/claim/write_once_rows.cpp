@@ -87,20 +87,6 @@ std::vector<std::int64_t> ascending_ids(std::span<const Completion* const> event
   return ids;
 }
 
-/// Tells the subscriptions about these events, as a claim would. It reads only the columns that identify an event.
-void tell_subscriptions_of_completed(Table& table, std::span<const std::int64_t> ids) {
-  std::vector<Event> events;
-  visit_rows(table.rows(), "offered_keys", ids, [&](const Statement& row) {
-    Event& event = events.emplace_back();
-    event.id = row.integer(0);
-    event.event_no = row.text(1);
-    event.create_time = row.time(2);
-    event.aggregate_id = row.text(3);
-    event.event_type = row.text(4);
-  });
-  queue_unoffered_claimed_events(table, events);
-}
-
 }  // namespace
 
 bool is_claim_allowed(Statements& statements, const ClaimRequest& request) {
@@ -165,7 +151,7 @@ std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, s
   const std::vector<const Completion*> to_write = lock_new_rows(table, events, statuses);
   if (to_write.empty()) return statuses;
   if (has_subscriptions(statements, {})) {
-    tell_subscriptions_of_completed(table, ascending_ids(to_write));
+    queue_unoffered_claimed_events(table, read_offered_keys(table, ascending_ids(to_write)));  // As a claim would.
   } else if (rollup_cursor && and_unreferenced({}, statements, kMainTable).empty()) {
     // Where a foreign key may refuse the DELETE, the rows are marked instead, or their events would be sent again.
     purge_delivered_rows(statements, cursor, ascending_ids(to_write), {to_write.back()->sent, to_write.back()->id});
