@@ -95,9 +95,9 @@ class NatsProducer final : public IProducer {
     };
     if (std::ranges::any_of(message.headers, has_line_break))  // It would arrive changed.
       return replies_.add({number, Receipt::Kind::rejected, "a header has a line break; mode=binary can carry it"});
-    const auto request = create_nats_object("can't send", api_.natsMsg_Destroy, api_.natsMsg_Create,
-                                            message.topic.c_str(), replies_.subject(number).c_str(),
-                                            message.body.data(), static_cast<int>(message.body.size()));
+    auto request = create_nats_object("can't send", api_.natsMsg_Destroy, api_.natsMsg_Create, message.topic.c_str(),
+                                      replies_.subject(number).c_str(), message.body.data(),
+                                      static_cast<int>(message.body.size()));
     for (const auto& [name, value] : message.headers)
       require_nats_ok(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
     std::string id;
@@ -107,6 +107,7 @@ class NatsProducer final : public IProducer {
     if (!id.empty()) require_nats_ok(api_.natsMsgHeader_Add(request.get(), "Nats-Msg-Id", id.c_str()), "can't send");
     const SocketWatchdog::Watch watch(watchdog_);
     const natsStatus status = api_.natsConnection_PublishMsg(connection_.get(), request.get());
+    sent_messages_.add(std::move(request));
     if (status == NATS_MAX_PAYLOAD)
       return replies_.add({number, Receipt::Kind::rejected, "the message is too large for the server's max_payload"});
     if (status != NATS_OK)
@@ -159,6 +160,7 @@ class NatsProducer final : public IProducer {
   SocketWatchdog watchdog_;  ///< It limits writes in place of the library, which would cut off a long upload.
   NatsReplyInbox<Receipt> replies_{connection_.get(), nats_receipt};
   std::unordered_map<std::size_t, UnconfirmedMessage> pending_;
+  NatsMessageBin sent_messages_;
   std::size_t sent_count_{0};
   bool needs_flush_{false};
 };

@@ -12,6 +12,26 @@
 
 namespace waybill::brokers {
 
+/// Destroys messages many at a time. The library frees each on a thread of its own, and waking that thread costs more
+/// than sending the message. Thread-compatible.
+class NatsMessageBin {
+ public:
+  void add(NatsOwned<natsMsg> message) {
+    bytes_ += nats_body(message.get()).size();
+    messages_.push_back(std::move(message));
+    if (messages_.size() < kMostMessages && bytes_ < kMostBytes) return;
+    messages_.clear();
+    bytes_ = 0;
+  }
+
+ private:
+  static constexpr std::size_t kMostMessages = 128;
+  static constexpr std::size_t kMostBytes = 256U << 10;
+
+  std::vector<NatsOwned<natsMsg>> messages_;
+  std::size_t bytes_{0};
+};
+
 /// Subscribes to a private inbox, and queues each message that arrives there as an Item. A request names
 /// `subject(NUMBER)` as its reply subject, so that its answer can be recognized. Thread-compatible.
 ///
@@ -31,7 +51,7 @@ class NatsReplyInbox {
     const natsMsgHandler on_message = [](natsConnection*, natsSubscription*, natsMsg* message, void* data) {
       SharedQueue& shared = **static_cast<SharedQueuePtr*>(data);
       shared.add(shared.read(message));
-      libnats().natsMsg_Destroy(message);
+      shared.read_messages.add({message, libnats().natsMsg_Destroy});
     };
     const natsOnCompleteCB forget = [](void* data) { delete static_cast<SharedQueuePtr*>(data); };
     subscription_ = create_nats_object("can't subscribe", api.natsSubscription_Destroy, api.natsConnection_Subscribe,
@@ -62,6 +82,7 @@ class NatsReplyInbox {
     }
 
     Item (*read)(natsMsg*){nullptr};
+    NatsMessageBin read_messages{};  ///< Only the library's thread uses it.
     std::mutex mutex{};
     std::condition_variable item_added{};
     std::vector<Item> items{};
