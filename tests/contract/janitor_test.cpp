@@ -46,6 +46,25 @@ TEST_CASE_METHOD(Archiving,
   CHECK(counted == 161);
 }
 
+TEST_CASE_METHOD(Contract, "a purge removes two events for each one that is written meanwhile", "[janitor]") {
+  append_many("old", 1, 500);
+  EventFilter pending;
+  pending.statuses = {Status::pending};
+  REQUIRE(store->cancel(pending, "no", 500) == 500);
+  clock().advance(48h);
+  std::vector<std::uint64_t> left_at_pause;
+  const auto write_once_and_watch = [&](Duration /*time*/) {
+    left_at_pause.push_back(store->stats({}).of(Status::cancelled));
+    if (left_at_pause.size() == 1) append_many("new", 1, 200);
+    return left_at_pause.size() < 3;
+  };
+  const auto own = database->open();
+  CHECK(Janitor(*own, {{{}, 24h}, "a"}, write_once_and_watch).pass().errors.empty());
+  REQUIRE(left_at_pause.size() == 3);
+  CHECK(left_at_pause[0] - left_at_pause[2] >=
+        400);  // The step after the writes learns of them, and the next one pays.
+}
+
 TEST_CASE_METHOD(Archiving, "maintenance that only updates the daily counts does not pause, so a drain need not wait",
                  "[janitor][built-in]") {
   append_many("E", 1, 3);
