@@ -6,7 +6,6 @@
 
 #include "fuzz.hpp"
 #include "http/answer_text.hpp"
-#include "http/html_text.hpp"
 #include "http/http_outcome.hpp"
 
 namespace waybill::fuzz {
@@ -24,10 +23,9 @@ transports::Ended read_answer(std::string_view input) {
   answer.date = answer.location;
   const std::string_view type = take_line(input);
   const bool is_cut = input.size() % 2 == 1;
-  const std::string body = transports::answer_in_utf8(input.substr(0, transports::kHeadOfPage), type, is_cut);
-  const std::string words = transports::words_of_html(body);
-  must(words.size() <= body.size() + 2, "a page has no more words than bytes");
-  transports::MaskedAnswer text(transports::is_html(body) ? words : body, is_cut);
+  const std::string_view body = transports::recordable_text(input.substr(0, transports::kHead), type, is_cut);
+  must(utf8_length(body) && body.find('\0') == std::string_view::npos, "only text that can be masked is recorded");
+  transports::MaskedAnswer text(body, is_cut);
   text.hide_body(input.substr(input.size() / 2));
   text.hide_secret(answer.location);
   answer.reason = text.shown();

@@ -97,7 +97,6 @@ if(WAYBILL_WITH_HTTP)
     src/http/answer_text.cpp
     src/http/client_options.cpp
     src/http/gzip.cpp
-    src/http/html_text.cpp
     src/http/http_client.cpp
     src/http/http_factory.cpp
     src/http/http_message.cpp

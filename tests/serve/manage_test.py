@@ -125,10 +125,10 @@ class WebhookTest(Case):
         self.assertRegex(self.sample("a", "--payload", '{"a":1,"b":2}'), r"HTTP 200.*thanks\n.*delivered after")
         sent = self.receiver.requests[0]
         self.assertEqual((sent.path, sent.headers["ce-type"], sent.body), ("/order.test", "WAYBILL_TEST", b'{"a":1}'))
-        self.receiver.status, self.receiver.text = 400, "no such \x1b[2Jcustomer"
+        self.receiver.status, self.receiver.text = 400, "no such \x07customer"
         shown = self.sample("a", status=1)
         self.assertRegex(shown, r"a relay would try again: HTTP 400.*customer")
-        self.assertNotIn("\x1b", shown)
+        self.assertNotIn("\x07", shown)
         self.assertEqual(self.world.lines("list"), [])
 
     def test_a_program_is_not_run_unless_it_is_allowed(self):

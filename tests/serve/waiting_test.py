@@ -5,7 +5,7 @@ import sqlite3
 import unittest
 from contextlib import closing
 
-from server import WAYBILL, Receiver, Reply, free_port
+from server import WAYBILL, Receiver, free_port
 from testkit import run
 from world import World, event, eventually
 
@@ -139,21 +139,6 @@ class Waiting(unittest.TestCase):
     def test_the_json_that_show_prints_for_a_waiting_event_is_accepted_by_put(self):
         self.world.put([event(1)])
         self.assertIn("1 duplicate", self.world.waybill("put", stdin=self.say("show", "E1", "--json")).stderr)
-
-    def test_an_html_error_page_is_reduced_to_its_text_in_the_fail_reason(self):
-        style = "<style>" + "p > a { color: red } " * 300 + "</style><script>if (a < b) x('<p>')</script>"
-        pages = {
-            f"<!DOCTYPE html><html><head><title>Bad Request</title>{style}</head><body><h1>Bad Request</h1>"
-            "<!-- a > b --><p class='a>b'>currency &quot;CHF&#x22; is <b>un</b>known &amp; 1 < 2</p></body></html>":
-                'Bad Request currency "CHF" is unknown & 1 < 2',
-            "\n<HTML><TITLE>Shop</TITLE><BODY>closed<BR>caf&#233; &bogus;<a href=": "Shop closed café &bogus;",
-            "<error><code>17</code></error>": "<error><code>17</code></error>",
-        }
-        for number, (page, words) in enumerate(pages.items()):
-            with Receiver(lambda _, page=page: Reply(400, page)) as receiver:
-                self.world.put([event(number, number)])
-                self.say("relay", "--drain", "--to", receiver.url)
-            self.assertEqual(self.reasons(f"E{number}")[0]["reason"], f"HTTP 400: {words}")
 
 
 class Jobs(unittest.TestCase):

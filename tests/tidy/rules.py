@@ -30,7 +30,7 @@ MAY_KNOW = {
 TESTS_OF_PARSERS = ("fuzz/", "tests/sources/log_parsers/")
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp",
           "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp",
-          "transports/src/http/html_text.hpp", "backends/src/mysql/log/binlog_parser.hpp",
+          "backends/src/mysql/log/binlog_parser.hpp",
           "backends/src/postgres/log/pgoutput.hpp", "backends/src/log/log_position.hpp",
           "backends/src/log/log_times.hpp")
 # Values without a clock, which only a test of their own can run in simulated time, or without a server.

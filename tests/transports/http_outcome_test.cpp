@@ -331,7 +331,8 @@ TEST_CASE("http: an answer's body is read up to a limit, and its head is in the 
   const Outcome failed = meet(http_reply(500, huge));
   CHECK(failed.kind == Kind::retry);
   CHECK(failed.reason.size() < 220);
-  CHECK(meet(http_reply(500, "x\x1b[31m\xff\n")).reason == "HTTP 500: x?[31m?");
+  CHECK(meet(http_reply(500, "x\ay\n")).reason == "HTTP 500: x?y");
+  CHECK(meet(http_reply(500, "x\x1b[31m\xff\n")).reason == "HTTP 500");
   CHECK(meet(http_reply(200, "body"), "response_limit=0").kind == Kind::delivered);
 }
 

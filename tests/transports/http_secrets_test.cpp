@@ -24,7 +24,7 @@ struct AnswerBed {
     }
     const std::vector events{sample_event("E1", "A", payload)};
     const std::string url = "http://" + login + server.url(address).substr(7);
-    return open_http(url)->deliver(events, kBudget).front().reason.substr(std::string_view{"HTTP 422: "}.size());
+    return open_http(url)->deliver(events, kBudget).front().reason.erase(0, std::string_view{"HTTP 422: "}.size());
   }
 
   std::string type;
@@ -43,29 +43,29 @@ std::string copies(std::size_t count, const std::string& text) {
   return all;
 }
 
-TEST_CASE("http: a response is converted to UTF-8 from any character set for the fail reason") {
-  using namespace std::string_literals;
+TEST_CASE("http: a response's body is in the fail reason only if it is plain UTF-8 and no HTML") {
   AnswerBed bed;
-  const std::vector<std::array<std::string, 3>> cases{
-      {"", "金额 Größe 😀", "金额 Größe 😀"},
-      {"text/plain; charset=GBK", "\xBD\xF0\xB6\xEE", "金额"},
-      {"text/plain;Charset=\"Shift_JIS\"", "\x8B\xE0\x8Az", "金額"},
-      {"text/plain; charset=ISO-8859-1", "Gr\xF6\xDF \x80", "Größ €"},
-      {"text/plain; charset=ISO-8859-1", "Größe", "Größe"},
-      {"text/plain; charset=windows-1251", "\xED\xE5\xF2", "нет"},
-      {"text/plain; charset=iso-8859-2",
-       "b\xB3\xB1"
-       "d",
-       "błąd"},
-      {"text/plain; charset=utf-16be", "\0n\0o"s, "no"},
-      {"", "\xFF\xFEn\0o\0"s, "no"},
-      {"", "\xEF\xBB\xBFno", "no"},
-      {"text/xml", "<?xml encoding='gb2312'?>\xBD\xF0", "<?xml encoding='gb2312'?>金"},
-      {"text/plain; charset=GBK", "\xBD\xF0\xFF!", "金?!"},
-      {"text/plain; charset=unheard-of", "a\xF6", "a?"}};
+  const std::vector<std::array<std::string, 3>> cases{{"", "金额 Größe 😀", "金额 Größe 😀"},
+                                                      {"text/plain; charset=ISO-8859-1", "Größe", "Größe"},
+                                                      {"text/xml", "<error>17</error>", "<error>17</error>"},
+                                                      {"text/plain; charset=GBK", "\xBD\xF0\xB6\xEE", ""},
+                                                      {"text/plain; charset=ISO-2022-JP", "\x1B$B6b3[\x1B(B", ""},
+                                                      {"text/html", "<p>closed</p>", ""},
+                                                      {"Text/HTML ; charset=utf-8", "closed", ""}};
   for (const auto& [type, body, reason] : cases) {
     bed.type = type;
     CHECK(bed.reason(body) == reason);
+  }
+}
+
+TEST_CASE("http: a secret that a response echoes in UTF-16 is not in the fail reason") {
+  AnswerBed bed;
+  std::string echo;
+  for (const char c : std::string_view{"the s3cret is wrong"}) echo += {c, '\0'};
+  for (const char* type : {"", "text/plain; charset=utf-16"}) {
+    bed.type = type;
+    for (const std::string& body : {echo, "\xFF\xFE" + echo, '\0' + echo.substr(0, echo.size() - 1)})
+      CHECK(bed.reason(body, "/?bearer_token=s3cret").empty());
   }
 }
 
@@ -73,8 +73,6 @@ TEST_CASE("http: an answer is cut between characters") {
   AnswerBed bed;
   CHECK(bed.reason("a" + copies(1000, "金")) == "a" + copies(199, "金"));
   CHECK(bed.reason("金额金额", "/?response_limit=8") == "金额");
-  bed.type = "text/plain; charset=gbk";
-  CHECK(bed.reason("\xBD\xF0\xB6\xEE", "/?response_limit=3") == "金");
 }
 
 TEST_CASE("http: payload values that a response echoes are masked in the fail reason, and other text is kept") {

@@ -1,7 +1,6 @@
 #pragma once
-// Turns the body of an HTTP response into text, which MaskedAnswer then makes safe for a failure reason.
+// Decides whether the body of an HTTP response is text that MaskedAnswer can make safe for a failure reason.
 
-#include <string>
 #include <string_view>
 
 #include "waybill/detail/masked_answer.hpp"
@@ -11,8 +10,9 @@ namespace waybill::transports {
 using detail::kHead;
 using detail::MaskedAnswer;
 
-/// Converts the start of a body to UTF-8. Its character set is that of its byte-order mark, of `content_type`, or of an
-/// XML or HTML declaration in it. Bytes that can't be converted stay as they are.
-[[nodiscard]] std::string answer_in_utf8(std::string_view head, std::string_view content_type, bool is_cut);
+/// Returns the start of a body if it may be recorded, and otherwise nothing. Masking finds a secret only in plain
+/// UTF-8. So a body is left out if it is not UTF-8, if it has NUL or ESC, as UTF-16 and ISO-2022 do, or if it is
+/// `text/html`, whose tags can split a secret.
+[[nodiscard]] std::string_view recordable_text(std::string_view head, std::string_view content_type, bool is_cut);
 
 }  // namespace waybill::transports

@@ -18,7 +18,6 @@
 #include "http/answer_text.hpp"
 #include "http/client_options.hpp"
 #include "http/curl_errors.hpp"
-#include "http/html_text.hpp"
 #include "http/shown_headers.hpp"
 #include "waybill/detail/error_marks.hpp"
 #include "waybill/redaction.hpp"
@@ -140,7 +139,7 @@ void Transfer::show_answer(const Ended& ended) const {
   for (curl_header* one = nullptr; (one = curl_easy_nextheader(easy_, CURLH_HEADER, -1, one)) != nullptr;)
     line += shown_header(std::string{one->name} + ": " + masked(one->value, false));
   line += " | " + std::to_string(received_) + " bytes";
-  if (!head_.empty()) line += ": " + ended.reason;
+  if (!ended.reason.empty()) line += ": " + ended.reason;
   options_.debug(line);
 }
 
@@ -158,8 +157,7 @@ void Transfer::show_request() {
 
 std::string Transfer::shown_body(bool is_broken) const {
   const bool is_cut = is_broken || received_ > head_.size();
-  const std::string text = answer_in_utf8(head_, header("Content-Type"), is_cut);
-  return masked(is_html(text) ? words_of_html(text) : text, is_cut);
+  return masked(recordable_text(head_, header("Content-Type"), is_cut), is_cut);
 }
 
 bool Transfer::is_own(std::size_t header) const { return header + request_.own_headers >= request_.headers.size(); }
@@ -305,8 +303,7 @@ long Transfer::status() const noexcept {
 std::size_t Transfer::take_body(char* bytes, std::size_t, std::size_t count, void* self) {
   Transfer& transfer = *static_cast<Transfer*>(self);
   const std::size_t limit = transfer.options_.response_limit;
-  const bool is_page = is_html(transfer.head_.empty() ? std::string_view{bytes, count} : transfer.head_);
-  const std::size_t most = transfer.request_.wants_body ? limit : std::min(is_page ? kHeadOfPage : kHead, limit);
+  const std::size_t most = transfer.request_.wants_body ? limit : std::min(kHead, limit);
   transfer.head_.append(bytes, std::min(count, most - std::min(most, transfer.head_.size())));
   transfer.received_ += count;
   return transfer.received_ <= limit ? count : 0;

@@ -12,6 +12,10 @@ waybill.configure_sqlite(db)
 
 
 class Billing(BaseHTTPRequestHandler):
+    # A relay records the text of a refusal, but no HTML page.
+    error_content_type = "text/plain"
+    error_message_format = "%(message)s"
+
     def do_POST(self) -> None:
         try:
             events = waybill.receive(self.headers, self.rfile.read(int(self.headers["Content-Length"])), secrets)
