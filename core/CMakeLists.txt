@@ -3,7 +3,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
 waybill_sources_in(waybill_core src/base error masked_answer memory_budget owner quoting shared_library text_file time
-  wording)
+  utf8_converter wording)
 waybill_sources_in(waybill_core src/url database_url driver_options options redaction url)
 waybill_sources_in(waybill_core src/event endpoint event event_no lifecycle limits long_texts origin published
   retry_policy routing snowflake wait)
@@ -51,7 +51,7 @@ waybill_cold_sources(waybill_core control/ rules/ service/ /ages clock_watch
   verdict losses manual_change replay delivery_policy janitor memory_budget outage_ gate_runs owner product_layouts retry_policy stop_on_signals table_model text_file
   relay_runner route_setup shared_library wording writer_findings /subscriptions.cpp subscription_runner url/
   /cause failure_groups /search drain_coordinator heartbeat relay_presence /expiry json_note late_cancel_detector route_commands /error /lease change_log
-  connection_pool late_retention subscription_deliveries handover age_limit masked_answer relay_view stalls)
+  connection_pool late_retention subscription_deliveries handover age_limit masked_answer relay_view stalls utf8_converter)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/environment.cpp

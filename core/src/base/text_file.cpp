@@ -3,16 +3,14 @@
 
 #include "waybill/text_file.hpp"
 
-#include <iconv.h>
-
 #include <array>
 #include <cerrno>
-#include <cstdint>
 #include <cstdio>
 #include <memory>
 #include <system_error>
 
 #include "waybill/detail/text.hpp"
+#include "waybill/detail/utf8_converter.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {
@@ -44,19 +42,14 @@ std::string bytes_of_file(const std::string& path) {
   return bytes;
 }
 
-std::string wide_to_utf8(std::string bytes, const std::string& encoding) {
+std::string wide_to_utf8(std::string_view bytes, const std::string& encoding) {
+  detail::Utf8Converter converter(encoding);
+  if (!converter.is_open()) throw ConfigError("this system can't convert " + encoding + "; save it as UTF-8");
   std::string text(2 * bytes.size(), '\0');
-  iconv_t converter = ::iconv_open("UTF-8", encoding.c_str());
-  if (reinterpret_cast<std::intptr_t>(converter) == -1)
-    throw ConfigError("this system can't convert " + encoding + "; save it as UTF-8");
-  char* from = bytes.data();
-  char* to = text.data();
-  std::size_t left = bytes.size();
-  std::size_t room = text.size();
-  ::iconv(converter, &from, &left, &to, &room);
-  ::iconv_close(converter);
-  if (left != 0) throw ConfigError("only its beginning is " + encoding + "; save it as UTF-8");
-  text.resize(text.size() - room);
+  std::span<char> room{text};
+  converter.convert(bytes, room);
+  if (!bytes.empty()) throw ConfigError("only its beginning is " + encoding + "; save it as UTF-8");
+  text.resize(text.size() - room.size());
   return text;
 }
 

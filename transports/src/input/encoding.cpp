@@ -3,14 +3,12 @@
 
 #include "waybill/transports/detail/encoding.hpp"
 
-#include <iconv.h>
-
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <type_traits>
+#include <span>
 #include <utility>
 
+#include "waybill/detail/utf8_converter.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/transports/detail/compression.hpp"
 #include "waybill/transports/detail/spelling.hpp"
@@ -63,57 +61,57 @@ const char* detected_encoding(Window& bytes) {
   return zeros == "000x000x" ? "UTF-32BE" : nullptr;
 }
 
-struct CloseConverter {
-  void operator()(iconv_t converter) const { iconv_close(converter); }
-};
-using Converter = std::unique_ptr<std::remove_pointer_t<iconv_t>, CloseConverter>;
-
-Converter open_converter_to_utf8(const std::string& name) {
-  // Refuse an empty name, which would mean the locale's encoding, and a slash, which adds flags such as //IGNORE.
+/// An empty name would mean the locale's encoding to iconv, and a slash adds flags such as //IGNORE.
+bool is_plain_encoding_name(const std::string& name) {
   const auto is_plain = [](char c) { return c >= '-' && c <= 'z' && c != '/'; };
-  if (folded(name).empty() || !std::all_of(name.begin(), name.end(), is_plain)) return nullptr;
-  iconv_t converter = iconv_open("UTF-8", folded(name) == "latin1" ? "ISO-8859-1" : name.c_str());
-  return Converter{reinterpret_cast<std::intptr_t>(converter) == -1 ? nullptr : converter};
+  return !folded(name).empty() && std::all_of(name.begin(), name.end(), is_plain);
+}
+
+detail::Utf8Converter open_converter_to_utf8(const std::string& name) {
+  return detail::Utf8Converter{folded(name) == "latin1" ? "ISO-8859-1" : name};
 }
 
 class Utf8ConvertingSource final : public ISource {
  public:
   Utf8ConvertingSource(Window& bytes, std::string name)
       : encoded_input_(bytes), encoding_name_(std::move(name)), converter_(open_converter_to_utf8(encoding_name_)) {
-    if (!converter_) throw FormError("its encoding is none that iconv -l lists; save the file as UTF-8");
+    if (!is_plain_encoding_name(encoding_name_) || !converter_.is_open())
+      throw FormError("its encoding is none that iconv -l lists; save the file as UTF-8");
   }
 
   std::string_view read() override {
-    char* out = output_buffer_.data();
-    std::size_t room = output_buffer_.size();
+    std::span<char> room{output_buffer_};
     std::size_t left = 0;  // of a character that is not whole yet
-    while (room == output_buffer_.size() && encoded_input_.has(left)) {
-      char* in = const_cast<char*>(encoded_input_.text().data());  // iconv does not write there
-      left = encoded_input_.text().size();
-      const bool is_wrong = iconv(converter_.get(), &in, &left, &out, &room) == SIZE_MAX && errno == EILSEQ;
+    while (room.size() == output_buffer_.size() && encoded_input_.has(left)) {
+      std::string_view bytes = encoded_input_.text();
+      const bool is_valid = converter_.convert(bytes, room);
+      left = bytes.size();
       encoded_input_.drop(encoded_input_.text().size() - left);
-      if (is_wrong)
+      if (!is_valid)
         throw FormError("byte " + std::to_string(encoded_input_.offset() + 1) + " is not " + encoding_name_ +
                         "; save the file as UTF-8");
     }
-    if (room == output_buffer_.size()) {
+    if (room.size() == output_buffer_.size()) {
       if (left > 0)
         throw FormError("the " + encoding_name_ + " text ends inside a character; copy or save the file again");
-      iconv(converter_.get(), nullptr, nullptr, &out, &room);  // some hold a letter back for its accent
+      std::string_view end;
+      converter_.convert(end, room);
     }
-    return {output_buffer_.data(), output_buffer_.size() - room};
+    return {output_buffer_.data(), output_buffer_.size() - room.size()};
   }
 
  private:
   Window& encoded_input_;
   std::string encoding_name_;
-  Converter converter_;
+  detail::Utf8Converter converter_;
   std::array<char, kPieceBytes> output_buffer_{};
 };
 
 }  // namespace
 
-bool is_encoding(const std::string& name) { return open_converter_to_utf8(name) != nullptr; }
+bool is_encoding(const std::string& name) {
+  return is_plain_encoding_name(name) && open_converter_to_utf8(name).is_open();
+}
 
 /// Returns a source that converts the bytes to UTF-8, or nullptr if they need no conversion. An encoding that the first
 /// bytes reveal takes precedence over the one that the user has `named`.
