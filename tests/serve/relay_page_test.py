@@ -55,6 +55,14 @@ class RelayPage(unittest.TestCase):
             done = self.check(str(unused.getsockname()[1]), status=3)
         self.assertIn("no answer from 127.0.0.1", done.stdout + done.stderr)
 
+    def test_check_asks_the_relay_itself_although_the_environment_names_a_proxy(self):
+        self.start("--listen", "0")
+        with socket.socket() as unused:
+            unused.bind(("127.0.0.1", 0))
+            proxy = {"http_proxy": f"http://127.0.0.1:{unused.getsockname()[1]}", "no_proxy": "", "NO_PROXY": ""}
+            done = self.world.waybill("check", "--at", str(self.port), status=1, **proxy)
+        self.assertIn("WAYBILL WARNING", done.stdout)
+
     def test_localhost_gets_a_read_only_dashboard_without_payloads(self):
         self.start("--listen", "0")
         self.assertIn("<title>Waybill", self.ask("/")[1])

@@ -16,6 +16,7 @@ target_link_libraries(waybill_server PUBLIC waybill::core PRIVATE nlohmann_json:
 if(WAYBILL_WITH_SERVE)
   find_package(PkgConfig REQUIRED)
   pkg_check_modules(WAYBILL_MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.70)
+  find_package(CURL 7.87 REQUIRED)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_server PRIVATE
     ../metrics/traffic.cpp
@@ -29,5 +30,5 @@ if(WAYBILL_WITH_SERVE)
     sockets.cpp
     spool.cpp
     workers.cpp)
-  target_link_libraries(waybill_server PRIVATE PkgConfig::WAYBILL_MICROHTTPD OpenSSL::Crypto)
+  target_link_libraries(waybill_server PRIVATE PkgConfig::WAYBILL_MICROHTTPD CURL::libcurl OpenSSL::Crypto)
 endif()
