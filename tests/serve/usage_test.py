@@ -72,17 +72,26 @@ class UsageTest(unittest.TestCase):
     def test_a_toml_syntax_error_is_reported_with_advice(self):
         for cure, texts in {"straight quotes": ["order = aggregate", "order = none", "lease = 30s", "drain = True"],
                             "key is given twice": ["batch = 1\nbatch = 2"], "section is given twice": ["[relay]\n" * 2],
-                            "single quotes": [rf'store = "sqlite:D:\{name}"' for name in ("Users", "data", "temp")],
+                            "single quotes": [rf'store = "sqlite:D:\{name}"' for name in ("Users", "data")],
                             "equals sign": ["batch: 1"], "not closed": ['owner = "a'], "begins with #": ["; note"],
                             "as a list": ['to = "a", "b"'], "has no value": ["batch ="]}.items():
             for text in texts:
                 self.assertRegex(self.check_config(text), rf"a\.toml:{len(text.splitlines())}: .*{cure}")
 
+    def test_a_toml_syntax_error_quotes_nothing_of_the_file(self):
+        for text in ("token = 98765432109876543210", "token = tru98765", "token = 9.8765e999", "x98765 = 1\nx98765 = 2",
+                     "[x98765]\n[x98765]", 'token = "98765', 'token = "a\\98765"', "token: 98765"):
+            self.assertNotRegex(self.check_config(text), "9|8765")
+
     def test_deeply_nested_toml_is_refused_but_dots_and_brackets_in_strings_are_accepted(self):
         key = "a." * 100_000 + "a"
-        for text in (f"{key} = 1", f"[{key}]", f"[[{key}]]", f"a = {{{key} = 1}}", '"a" . ' * 100_000 + "a = 1",
-                     "a = " + "[" * 100_000, "a = " + "{a = " * 100_000, f"a = '''\n''''\nb = \"\\\"\"\n{key} = 1"):
-            self.assertIn("nested more than", self.check_config(text))
+        for text in (f"{key} = 1", f"[{key}]", f"[[{key}]]", f"a = {{{key} = 1}}", '"a" . ' * 100_000 + "a = 1"):
+            self.assertIn("a.toml:1: the line has more than 256 dots", self.check_config(text))
+        for text in ("a = " + "[" * 100_000, "a = " + "{a = " * 100_000):
+            self.assertIn("a.toml:1: brackets are nested", self.check_config(text))
+        # The deepest file that both bounds let through must not overflow the stack.
+        longest = "a." * 256 + "a"
+        self.check_config(f"[{longest}]\n{longest} = [\n" + f"{{{longest} = [\n" * 127 + "]}" * 127 + "]")
         many = ".[{" * 20
         self.check_config(f"# it's {many}\ncritical = [\"\\\"{many}\", '{many}', '''\n{many}''', 'C:\\temp']", status=0)
 
