@@ -84,14 +84,13 @@ if(WAYBILL_WITH_POSTGRES)
   add_dependencies(waybill_backends waybill_sql_postgres)
 endif()
 
-# The libraries for compressed logs are loaded at first use. The switch is on where their headers are found.
-find_path(WAYBILL_ZLIB_INCLUDE_DIR zlib.h DOC "Where zlib.h is (Debian: zlib1g-dev)")
+# zstd is loaded at first use. The switch is on where its header is found.
 find_path(WAYBILL_ZSTD_INCLUDE_DIR zstd.h DOC "Where zstd.h is (Debian: libzstd-dev)")
-if(WAYBILL_WITH_MYSQL AND NOT (WAYBILL_ZLIB_INCLUDE_DIR AND WAYBILL_ZSTD_INCLUDE_DIR))
+if(WAYBILL_WITH_MYSQL AND NOT WAYBILL_ZSTD_INCLUDE_DIR)
   if(WAYBILL_WITH_LOG)
-    message(FATAL_ERROR "WAYBILL_WITH_LOG needs zlib.h and zstd.h (Debian: zlib1g-dev, libzstd-dev)")
+    message(FATAL_ERROR "WAYBILL_WITH_LOG needs zstd.h (Debian: libzstd-dev)")
   endif()
-  message(STATUS "waybill: without sources for logs, which need zlib.h and zstd.h (Debian: zlib1g-dev, libzstd-dev)")
+  message(STATUS "waybill: without sources for logs, which need zstd.h (Debian: libzstd-dev)")
 elseif(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
   option(WAYBILL_WITH_LOG "Build the sources that follow the log of MySQL, MariaDB or PostgreSQL" ON)
 elseif(WAYBILL_WITH_LOG)
@@ -105,7 +104,9 @@ if(WAYBILL_WITH_LOG)
     waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_history binlog_parser
       binlog_position binlog_server binlog_statements binlog_stream binlog_values mysql_log mysql_reader mysql_start
       mysql_deletes stored_programs)
-    target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZLIB_INCLUDE_DIR} ${WAYBILL_ZSTD_INCLUDE_DIR})
+    target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZSTD_INCLUDE_DIR})
+    find_package(ZLIB REQUIRED)
+    target_link_libraries(waybill_backends PRIVATE ZLIB::ZLIB)
   endif()
   if(WAYBILL_WITH_POSTGRES)
     waybill_sources_in(waybill_backends src/postgres/log postgres_log postgres_reader postgres_sql postgres_start

@@ -93,6 +93,7 @@ endif()
 if(WAYBILL_WITH_HTTP)
   find_package(CURL 7.87 REQUIRED)
   find_package(OpenSSL REQUIRED)
+  find_package(ZLIB REQUIRED)
   target_sources(waybill_transports PRIVATE
     src/http/answer_text.cpp
     src/http/client_options.cpp
@@ -111,13 +112,12 @@ if(WAYBILL_WITH_HTTP)
     src/http/url_template.cpp
     src/http/webhook_signature.cpp)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)
-  target_link_libraries(waybill_transports PRIVATE CURL::libcurl OpenSSL::Crypto)
+  target_link_libraries(waybill_transports PRIVATE CURL::libcurl OpenSSL::Crypto ZLIB::ZLIB)
   waybill_broker(REDIS HEADER hiredis/hiredis.h PACKAGE libhiredis-dev)  # connects with libcurl
   waybill_broker(AWS)  # sqs: and sns:
-  waybill_broker(ROCKETMQ HEADER zlib.h PACKAGE zlib1g-dev)  # connects and signs with the same libraries
+  waybill_broker(ROCKETMQ)  # connects, signs and unpacks with the same libraries
   if(WAYBILL_WITH_ROCKETMQ)
-    find_package(ZLIB REQUIRED)
-    target_link_libraries(waybill_transports PRIVATE ZLIB::ZLIB nlohmann_json::nlohmann_json)
+    target_link_libraries(waybill_transports PRIVATE nlohmann_json::nlohmann_json)
   endif()
 else()
   foreach(name IN ITEMS REDIS AWS ROCKETMQ)

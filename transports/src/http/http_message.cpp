@@ -121,7 +121,6 @@ RequestWriter::RequestWriter(const HttpOptions& options)
   if (mode_ != HttpMode::batch) throw ConfigError("compression=gzip needs mode=batch");
   if (headers_.has("Content-Encoding"))
     throw ConfigError("compression=gzip sets Content-Encoding; leave the header out");
-  require_gzip();
 }
 
 Request RequestWriter::write(const Event& event, Timestamp now) const {

@@ -1,5 +1,5 @@
 // Decodes the events of a MySQL or MariaDB binary log: their headers, table maps and row images. It also unpacks
-// compressed events, with zlib or zstd, which are loaded when they are needed.
+// compressed events, with zlib, or with zstd, which is loaded when it is needed.
 
 #include "mysql/log/binlog_events.hpp"
 
@@ -16,13 +16,6 @@ namespace {
 
 constexpr std::size_t kDecompressChunkBytes = std::size_t{1} << 20U;
 
-struct Zlib {
-  detail::SharedLibrary library{"libz.so.1", "zlib1g"};
-  WAYBILL_IMPORT(inflateInit2_);
-  WAYBILL_IMPORT(inflate);
-  WAYBILL_IMPORT(inflateEnd);
-};
-
 struct Zstd {
   detail::SharedLibrary library{"libzstd.so.1", "libzstd1"};
   WAYBILL_IMPORT(ZSTD_createDStream);
@@ -31,9 +24,8 @@ struct Zstd {
   WAYBILL_IMPORT(ZSTD_isError);
 };
 
-template <class Library>
-const Library& loaded_library() {
-  static const auto& library = *new Library;
+const Zstd& loaded_zstd() {
+  static const auto& library = *new Zstd;
   return library;
 }
 
@@ -48,16 +40,15 @@ std::string inflated(std::string_view compressed, bool may_be_bare) {
   if (size > std::min<std::uint64_t>(std::uint64_t{1032} * compressed.size(), UINT32_MAX))
     logs::throw_corrupt_log_message("a compressed value has an impossible length");
   std::string plain(static_cast<std::size_t>(size), '\0');
-  const Zlib& zlib = loaded_library<Zlib>();
   z_stream stream{};
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(input.rest().data()));  // zlib only reads it.
   stream.avail_in = static_cast<uInt>(input.rest().size());
   stream.next_out = reinterpret_cast<Bytef*>(plain.data());
   stream.avail_out = static_cast<uInt>(plain.size());
   const int window = may_be_bare && (head & 8U) != 0 ? -MAX_WBITS : MAX_WBITS;
-  const bool is_whole = zlib.inflateInit2_(&stream, window, ZLIB_VERSION, sizeof stream) == Z_OK &&
-                        zlib.inflate(&stream, Z_FINISH) == Z_STREAM_END && stream.avail_out == 0;
-  (void)zlib.inflateEnd(&stream);
+  const bool is_whole =
+      inflateInit2(&stream, window) == Z_OK && inflate(&stream, Z_FINISH) == Z_STREAM_END && stream.avail_out == 0;
+  (void)inflateEnd(&stream);
   if (!is_whole) logs::throw_corrupt_log_message("a compressed value is damaged");
   return plain;
 }
@@ -180,7 +171,7 @@ TransactionPayload::TransactionPayload(std::string_view body) {
   unread_bytes_ = fields.rest();
   if (constexpr std::uint64_t kNone = 255; method == kNone) return;
   if (method != 0) logs::throw_corrupt_log_message("a transaction is compressed with an unknown method");
-  const Zstd& zstd = loaded_library<Zstd>();
+  const Zstd& zstd = loaded_zstd();
   stream_ = {zstd.ZSTD_createDStream(), zstd.ZSTD_freeDStream};
   if (!stream_) throw std::bad_alloc();
 }
@@ -192,7 +183,7 @@ bool TransactionPayload::fill_event_to_size(std::size_t size) {
     if (stream_) {
       event_.resize(std::min(size, before + kDecompressChunkBytes));
       ZSTD_outBuffer output{event_.data(), event_.size(), before};
-      const Zstd& zstd = loaded_library<Zstd>();
+      const Zstd& zstd = loaded_zstd();
       if (zstd.ZSTD_isError(zstd.ZSTD_decompressStream(stream_.get(), &output, &input)) != 0)
         logs::throw_corrupt_log_message("a compressed transaction is damaged");
       event_.resize(output.pos);
