@@ -6,6 +6,7 @@
 
 #include "service/store_plan.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/store_requests.hpp"
 
 namespace waybill::detail {
 namespace {
@@ -100,5 +101,9 @@ SteppedService::~SteppedService() = default;
 
 StepResult SteppedService::step() { return impl_->step(); }
 void SteppedService::finish() { impl_->finish(); }
+
+AppendResult append_as_outbox(IEventRepository& store, const NewEvent& event) {
+  return without_conflicts({&event, 1}, store.append({&event, 1})).front();
+}
 
 }  // namespace waybill::detail

@@ -20,7 +20,6 @@
 #include "waybill/backends/memory_inbox.hpp"
 #include "waybill/backends/recording_destination.hpp"
 #include "waybill/detail/stepped_service.hpp"
-#include "waybill/detail/store_requests.hpp"
 #include "waybill/manual_clock.hpp"
 #include "waybill/new_event.hpp"
 #include "waybill/relay_service.hpp"
@@ -74,9 +73,7 @@ class TestRelay {
   [[nodiscard]] RecordingDestination& destination() { return destination_; }
 
   /// Has the form of SqliteOutbox::append(). Throws InvalidEvent and EventConflict.
-  AppendResult append(const NewEvent& event) {
-    return without_conflicts({&event, 1}, repository_->append({&event, 1})).front();
-  }
+  AppendResult append(const NewEvent& event) { return detail::append_as_outbox(*repository_, event); }
 
   /// These two have the forms of SqliteOutbox's, and go by the test's clock.
   ChangeAnswer cancel(std::string_view event_no) { return change(event_no, std::nullopt); }

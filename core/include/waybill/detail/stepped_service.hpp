@@ -31,4 +31,7 @@ class SteppedService {
   std::unique_ptr<Impl> impl_;
 };
 
+/// Appends the event, and throws EventConflict as an outbox does where the store only returns that status.
+[[nodiscard]] AppendResult append_as_outbox(IEventRepository& store, const NewEvent& event);
+
 }  // namespace waybill::detail
