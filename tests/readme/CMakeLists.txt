@@ -58,3 +58,8 @@ add_test(NAME readme.generated
 add_test(NAME readme.runner COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/runner_test.py)
 add_test(NAME readme.links COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_links.py)
 waybill_quick(readme.generated readme.runner readme.links)
+if(WAYBILL_INSTALL)
+  add_test(NAME readme.headers COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_installed_headers.py
+    ${CMAKE_COMMAND} ${PROJECT_BINARY_DIR})
+  waybill_quick(readme.headers)
+endif()
