@@ -4,8 +4,8 @@
 #include "waybill/detail/cxx20.hpp"
 
 #define WAYBILL_VERSION_MAJOR 0
-#define WAYBILL_VERSION_MINOR 5
+#define WAYBILL_VERSION_MINOR 6
 #define WAYBILL_VERSION_PATCH 0
 
 /// The three numbers as one text. The build fails if they differ.
-#define WAYBILL_VERSION "0.5.0"
+#define WAYBILL_VERSION "0.6.0"

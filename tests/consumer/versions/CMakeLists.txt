@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(waybill_versions LANGUAGES CXX)
 
-foreach(version 0.1 0.1.0 0.2 0.3 0.4 0.5)
+foreach(version 0.1 0.1.0 0.2 0.3 0.4 0.5 0.6)
   find_package(waybill ${version} REQUIRED)
 endforeach()
 set(installed "${waybill_VERSION}")

@@ -16,7 +16,7 @@ import (
 )
 
 // Version is the release of Waybill that this package belongs to.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 // Options configure an [Outbox]. The zero value of each field means its default.
 type Options struct {

@@ -4,7 +4,7 @@
 
   <groupId>waybill</groupId>
   <artifactId>waybill</artifactId>
-  <version>0.5.0</version>
+  <version>0.6.0</version>
   <name>Waybill</name>
   <description>Appends events to Waybill's outbox in the caller's transaction, and receives them.</description>
   <licenses>

@@ -17,7 +17,7 @@
     <dependency>
       <groupId>waybill</groupId>
       <artifactId>waybill</artifactId>
-      <version>0.5.0</version>
+      <version>0.6.0</version>
     </dependency>
     <dependency>
       <groupId>com.baomidou</groupId>

@@ -21,7 +21,7 @@ from ._sql import Dialect, is_waybill_table, schema_statements
 from ._sqlite import configure_sqlite
 from ._types import AppendResult, ChangeResult, Event, RawJSON, ReceivedEvent, Status
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 __all__ = [
     "AppendResult",
     "ChangeResult",
