@@ -1,4 +1,4 @@
-"""bench_test.py WAYBILL: the measures `views`, `steady` and `trouble` print their lines, and leave no file."""
+"""bench_test.py WAYBILL: the measures `views`, `steady`, `calls` and `trouble` print their lines, and leave no file."""
 
 import json
 import os
@@ -24,6 +24,8 @@ def main(command):
     assert [(line["title"].split(",")[0], line["other"]["is"]) for line in lines] == BASELINES, lines
     lines = lines_of(command, "steady")
     assert [line["unit"] for line in lines] == ["events/s", "events/s", "times", "events/s"], lines
+    titles = [line["title"] for line in lines_of(command, "calls")]
+    assert len(set(titles)) == 4 * 19 and "retry, API, one aggregate" in titles, titles
     counts = [line["details"]["events"] for line in lines_of(command, "trouble")]
     assert counts == [200, 198, 199, 200, 100], "it measures no stalled event, and of an outage only its own"
 
