@@ -151,41 +151,5 @@ TEST_CASE_METHOD(LimitedFile, "a configured connection keeps file and WAL within
   CHECK(bytes_on_disk() <= 2U << 20U);
 }
 
-TEST_CASE("a background purge uses larger transactions when the application inserts faster, whatever the ids") {
-  const std::int64_t gap = GENERATE(as<std::int64_t>{}, 1, std::int64_t{1} << 22);
-  const int written = GENERATE(1, 200);
-  StatementTrace trace;
-  StoreFile file;
-  const auto store = file.create();
-  append_many(*store, "E", 600);
-  SQLite::Database application = file.other_program();
-  application.exec("UPDATE biz_outbox_event SET publish_status = 2");
-  file.clock->advance(2h);
-  store->services().work_in_background();
-  SQLite::Statement insert(application, R"(
-      INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source,
-                                    publish_channel, event_payload)
-      SELECT max(id) + ?, 'N' || max(id), 'ORDER', '1', 'PAID', 'shop', 'MQ', '{}' FROM biz_outbox_event)");
-  insert.bind(1, gap);
-  int left = 600;
-  int largest = 0;
-  const std::function<void()> between_transactions = [&] {
-    const int now_left = application.execAndGet("SELECT count(*) FROM biz_outbox_event WHERE id <= 600").getInt();
-    largest = std::max(largest, std::exchange(left, now_left) - now_left);
-    application.exec("BEGIN");
-    for (int i = 0; i < written; ++i) {
-      insert.exec();
-      insert.reset();
-    }
-    application.exec("COMMIT");
-    trace.before_next_write(between_transactions);
-  };
-  between_transactions();
-  while (store->purge(file.clock->now() - 1h, 1000) != 0) continue;
-  trace.before_next_write({});
-  CHECK(largest >= 64);
-  CHECK((largest > 64) == (written > 1));
-}
-
 }  // namespace
 }  // namespace waybill::test

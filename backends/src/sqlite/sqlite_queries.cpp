@@ -289,7 +289,8 @@ std::vector<std::int64_t> still_matching(Store& store, const EventFilter& filter
   constexpr std::string_view kAmong = "id IN (SELECT value FROM json_each(?1)) AND +id >= ?17";
   Statement& list = store.rows().get(
       texts::list_by_id, "ids", {{"columns", "id"}, {"filter", texts::filter}, {"page", kAmong}, {"direction", "ASC"}});
-  add_filter(list.add_list(ids), filter, store.now());
+  const std::string among = json_list(ids);  // A statement keeps only one list, and the filter has another.
+  add_filter(list.add(among), filter, store.now());
   return integers(list.add(ids.size(), kLowestId));
 }
 
