@@ -104,7 +104,7 @@ TEST_CASE_METHOD(InShops,
   CHECK(events[0].event_payload == R"("v")");
   CHECK(Json::parse(events[0].event_headers.value()) == Json{{"h", "1"}});
   CHECK(events[0].topic == "mail.a.out");
-  CHECK(events[1].event_payload == R"("text")");
+  CHECK(events[1].event_payload == "null");
   CHECK_FALSE(events[1].event_headers.has_value());
 }
 

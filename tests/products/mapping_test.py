@@ -157,6 +157,14 @@ class Fields(Case):
                 self.assertIn("has no value at $.in.my-event_no", self.reason(shop, "letters:2"))
                 self.assertEqual(shop.rows("meta", "id = 1"), [(meta,)])
 
+    def test_a_payload_path_that_finds_nothing_sends_nothing_else_of_the_column(self):
+        shop = self.letters("""columns.event_payload = 'meta'\ncolumns.content_type = 'kind'
+            paths.event_payload = '$.public'""")
+        rows = [('{"card":"4222","public":1}', None), ('{"card":"4222"}', None), ('{"card":"4222",', None),
+                ('{"card":"4222"}', "text/plain")]
+        shop.insert([{"id": n, "meta": meta, "kind": kind} for n, (meta, kind) in enumerate(rows, 1)])
+        self.assertEqual([event["event_payload"] for event in self.events(shop)], [1, None, None, None])
+
     def test_a_key_in_json_keeps_its_characters_and_digits(self):
         shop = self.letters("""columns = { event_payload = 'body', aggregate_id = 'meta' }
             paths.aggregate_id = '$.key'""", status=False)

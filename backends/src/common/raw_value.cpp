@@ -98,13 +98,14 @@ std::optional<std::string> bytes_of_hex(std::string_view digits) {
   return bytes;
 }
 
-// Returns the payload as JSON. If the path finds nothing, the whole value is used. A value whose content type is not
-// JSON is wrapped by binary_payload(). Otherwise valid JSON is kept as it is. Anything else is wrapped too, except for
-// text without a content type, which becomes a JSON string.
+// Returns the payload as JSON. A path that finds nothing counts as NULL, because the rest of the column is not meant
+// for receivers. A value whose content type is not JSON is wrapped by binary_payload(). Otherwise valid JSON is kept as
+// it is. Anything else is wrapped too, except for text without a content type, which becomes a JSON string.
 std::string payload_of(RawValue raw) {
   if (!raw.value) return "null";
   const std::string& whole = *raw.value;
   const std::optional<std::string_view> part = raw.path ? detail::json_at(whole, *raw.path) : std::nullopt;
+  if (raw.path && !part) return "null";
   const std::string& type = raw.content_type;
   const bool has_type = is_content_type(type) && type != detail::kUnknownBytes;
   if (has_type && !is_json_type(type))
