@@ -192,6 +192,19 @@ class Source(Case):
         self.waybill("consume", self.url(), "--store", FILE, "--adopt")
         self.assertEqual(self.drained(), [2])
 
+    def test_a_database_of_the_same_name_on_a_server_from_the_same_image_is_not_taken_for_a_failover(self):
+        self.insert([1])
+        self.drain()
+        first = self.url()
+        self.use(new_server(self.stack).start())
+        for number in range(2, 50):  # Its log grows past the position in the other one.
+            self.insert([number])
+        self.drain(status=1)
+        self.assertIn("give it another slot=", self.said)
+        self.assertEqual(self.drained(slot="second"), list(range(2, 50)))
+        self.assertEqual(self.drain(FILE, "--from", first), [])
+        self.assertNotIn("lost", self.said)
+
 
 class StraightThrough(Case):
     def test_a_failing_event_blocks_the_log_position_and_its_aggregate_but_no_other_aggregate(self):

@@ -40,6 +40,7 @@ void for_each_field(Position& position, Visit visit) {
   visit("rewritten", position.rewritten_relation_files), visit("bases", position.initial_skip_floors),
       visit("released", position.released_lsn);
   visit("searched", position.searched_attachments), visit("unsent", position.children_with_unsent_rows);
+  visit("recorded", position.has_record_in_database);
 }
 constexpr std::size_t kAlwaysWrittenLineCount = 5;
 

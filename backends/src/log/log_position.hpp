@@ -74,6 +74,7 @@ struct LogPosition {
   std::string server_identity{};  ///< PostgreSQL: the cluster and its timeline. MySQL: the server's UUID.
   std::string server_instance{};  ///< PostgreSQL: the time of the server's start. MariaDB: its id, host and port.
   std::uint64_t server_major_version{0};  ///< PostgreSQL's major version.
+  bool has_record_in_database{false};     ///< The database had the source's position record.
   /// PostgreSQL: the text of ReplicationSlot::Coverage, which shows later changes.
   std::string publication_coverage{};
   bool has_slot_survived_restart{false};  ///< PostgreSQL: the slot has survived a restart or a failover.

@@ -144,6 +144,7 @@ std::string LogReader::register_reader(std::string refusal) {
     refusal = position_record_.write(record);
   can_write_position_record_ = refusal.empty();
   if (can_write_position_record_) recorded_position_ = std::move(record);
+  position_.has_record_in_database = recorded_position_ && position_record_.is_in_database();
   if (!can_write_position_record_ && feed_.adopts && recorded_position_ &&
       recorded_position_->store_origin != feed_.store)
     throw_record_not_writable(refusal);
@@ -167,6 +168,15 @@ void LogReader::throw_record_not_writable(const std::string& why) const {
 
 bool LogReader::is_same_database() const {
   return feed_.adopts || (recorded_position_ && position_record_.is_in_database());
+}
+
+// Unrelated servers can seem to share a history: PostgreSQL clusters that were made from one image have one system
+// identifier, and MariaDB servers with the default server_id count the same GTIDs. But a standby or a restored copy of
+// the followed database also has the record.
+void LogReader::require_record_of_position() const {
+  if (position_.has_record_in_database && position_record_.is_in_database() && !is_same_database())
+    refuse_other_server(
+        "it is of a database that has this source's row in waybill_log_position, and this one has none");
 }
 
 // A position with another fencing token is ignored, because it would undo the progress of a later reader.

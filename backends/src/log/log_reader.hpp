@@ -104,6 +104,9 @@ class LogReader : public ILogReader {
   /// Returns whether a server with another history holds this source's database nevertheless: it has the source's
   /// record, or the operator has said so with --adopt.
   [[nodiscard]] bool is_same_database() const;
+  /// Refuses a server that lacks the record which the position's database had. Call it unless the position is known to
+  /// be from this very server.
+  void require_record_of_position() const;
   /// Returns whether the position asks for begin_table_read().
   [[nodiscard]] bool needs_table_read();
   [[nodiscard]] bool is_reading_table() const noexcept { return table_read_.has_value(); }

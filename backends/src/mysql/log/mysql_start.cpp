@@ -95,6 +95,7 @@ void MysqlReader::require_no_reader_on_other_node() {
 void MysqlReader::resume_from_position() {
   const BinlogHistory::PositionMatch fit = history_.match_position(position_);
   if (!fit.mismatch_reason.empty()) return recover_from_foreign_position(fit);
+  if (!fit.is_same_server) require_record_of_position();
   if (fit.lacks_last_primarys_gtids && !was_read_only_at_start_ && !feed_.adopts)
     refuse_other_server(kFormerPrimaryReason);
   start_ = fit.start;

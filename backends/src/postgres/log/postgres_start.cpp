@@ -184,6 +184,7 @@ std::string PostgresReader::resume_from_position(const ReplicationSlot::State& s
         recorded_position_ ? std::min(position_.transaction_id_horizon, recorded_position_->transaction_id_horizon) : 0;
   }
   if (!position_.server_identity.starts_with(server_.system_identifier + " ")) return resume_in_other_cluster(state);
+  if (position_.server_instance != server_.postmaster_start_time) require_record_of_position();
   if (timeline_of(position_) > server_.timeline && !feed_.adopts)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
   const SharedHistory history = shared_history(position_, server_, wal_queries_for(login_, server_, slot_));
