@@ -165,6 +165,18 @@ class Fields(Case):
         shop.insert([{"id": n, "meta": meta, "kind": kind} for n, (meta, kind) in enumerate(rows, 1)])
         self.assertEqual([event["event_payload"] for event in self.events(shop)], [1, None, None, None])
 
+    def test_check_warns_of_a_row_whose_status_is_null_until_it_is_mended(self):
+        shop = self.letters("columns.event_payload = 'meta'")
+        shop.insert([{"id": 1, "state": 0}, {"id": 2, "state": None}])
+        self.assertEqual(len(self.events(shop)), 1)
+        fault = "is NULL in the row with key 2"
+        self.assertIn(fault, shop.waybill("check", statuses=(1,)))
+        self.assertEqual(shop.waybill("doctor", statuses=(0, 1)).count(fault), 1)
+        with shop.transaction() as cursor:
+            cursor.execute("UPDATE letters SET state = 0 WHERE id = 2")
+        self.assertEqual(len(self.events(shop)), 1)
+        self.assertIn("WAYBILL OK", shop.waybill("check"))
+
     def test_a_key_in_json_keeps_its_characters_and_digits(self):
         shop = self.letters("""columns = { event_payload = 'body', aggregate_id = 'meta' }
             paths.aggregate_id = '$.key'""", status=False)

@@ -45,6 +45,15 @@ std::string describe_invalid_rows(const Statement& row) {
   return std::string(row.text(0)) + " in " + which + " with key " + row.optional_text(2).value_or("NULL");
 }
 
+/// Returns whether the first unfinished rows include one that no relay will find, as with a NULL status. Other invalid
+/// rows become dead events, but these show in no count.
+bool has_undiscoverable_rows(Statements& statements, const AdoptedTable& table) {
+  if (table.render("{or_unset}").empty() && !table.maps_field("deleted")) return false;
+  const auto query =
+      statements.prepare(table.render(expand_placeholders(statements.text("adopted_bad_rows"), {{"flaw", "NULL"}})));
+  return first_text(query->add(kRowsValidatedAtStart)).has_value();
+}
+
 }  // namespace
 
 AdoptedStore::AdoptedStore(const Driver& driver, InitializedTable served, OpenOptions setting)
@@ -217,6 +226,7 @@ void AdoptedStore::check_at_start(const LogSink& log) {
     if (finding.level == Finding::Level::warning)
       log(LogLevel::warning, finding.detail + "; better: " + finding.advice);
   for (const std::string& warning : mapping_warnings()) log(LogLevel::warning, warning);
+  if (has_undiscoverable_rows(rows_, table_)) return;  // A relay logs writer_findings(), which has the rows then.
   if (const Finding rows = undeliverable_rows_finding(kRowsValidatedAtStart); rows.level != Finding::Level::ok)
     log(LogLevel::warning, rows.detail + "; " + rows.advice);
 }
@@ -227,19 +237,23 @@ std::vector<Finding> AdoptedStore::findings() {
   // writer_findings() checks the newest rows for missing copies. Only if it finds none is the whole table checked.
   if (copies_ && copies_->health_finding(kRowsValidatedAtStart).level == Finding::Level::ok)
     findings.push_back(copies_->health_finding(std::numeric_limits<std::int64_t>::max()));
-  findings.push_back(checked("rows", [&]() -> Finding {
+  bool is_writer_finding = false;  // `doctor` lists those too, and must not have the rows twice.
+  Finding rows = checked("rows", [&]() -> Finding {
     if (const auto status = find_unknown_status())
       return {Finding::Level::warning, "rows",
               table_.name() + " has rows with status '" + *status + "': no relay will start",
               "mend them, or say in [table.status] what it means"};
-    return undeliverable_rows_finding(std::numeric_limits<std::int64_t>::max());
-  }));
+    is_writer_finding = has_undiscoverable_rows(rows_, table_);
+    return is_writer_finding ? Finding{} : undeliverable_rows_finding(std::numeric_limits<std::int64_t>::max());
+  });
+  if (!is_writer_finding) findings.push_back(std::move(rows));
   return findings;
 }
 
 std::vector<Finding> AdoptedStore::writer_findings() {
   std::vector<Finding> findings = filter_findings_;
   if (copies_) findings.push_back(copies_->health_finding(kRowsValidatedAtStart));
+  if (has_undiscoverable_rows(rows_, table_)) findings.push_back(undeliverable_rows_finding(kRowsValidatedAtStart));
   std::erase_if(findings, [](const Finding& one) { return one.level == Finding::Level::ok; });
   return findings;
 }
