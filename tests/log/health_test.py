@@ -75,6 +75,16 @@ class Health(Case):
         self.assertNotIn("sources", self.stats())
         self.waybill("consume", "--store", FILE, "--forget", name, status=2)
 
+    def test_check_warns_about_a_killed_reader_also_on_a_device(self):
+        store = "--store", "sqlite:device.db"
+        self.waybill("init", *store, "--preset", "device")
+        reader = self.start("consume", self.url(), *store)
+        self.wait(lambda: [source["status"] for source in json.loads(
+            self.waybill("stats", *store, "--json").stdout).get("sources", [])] == ["up"], "the source to be up")
+        self.await_verdict(store, 0, "OK")
+        reader.kill()
+        self.await_verdict(store, 1, "source .* is not read")
+
     def test_check_warns_about_a_configured_source_that_never_ran_but_not_about_a_url_that_failed(self):
         (self.folder / "w.toml").write_text(f'store = "{FILE}"\n[[source]]\nurl = "{self.url()}"\n')
         self.await_verdict(("--config", "w.toml"), 1, "source .* is not read")

@@ -29,21 +29,6 @@ TEST_CASE_METHOD(ServiceFixture, "a source that has connected stays listed after
   CHECK(read_sources(*plain).empty());
 }
 
-TEST_CASE_METHOD(ServiceFixture,
-                 "to spare flash storage, a relay records a source's state only when the source stops") {
-  traits.spares_flash = true;
-  served().sources = {idle_source()};
-  const auto unread = [&] { return read_sources(*served().store.connect(), std::vector<std::string>{"idle:"}); };
-  CHECK(unread().empty());
-  (void)drain();
-  CHECK(calls.count("write sources") == 1);
-  CHECK(unread().at(0).since.has_value());
-  RelayService service(options, connectors);
-  service.start();
-  CHECK(eventually([&] { return !unread().empty() && unread().at(0).status == SourceState::Status::up; }));
-  CHECK(calls.count("write sources") == 2);  // The start has taken back that the source is unread.
-}
-
 TEST_CASE_METHOD(WatchedStore, "a configured source that was never read is reported as a problem at once") {
   const std::vector<std::string> expected{"in:"};
   const auto problems = [&] { return read_health(*store, count_store(*store), {}, expected).problems; };

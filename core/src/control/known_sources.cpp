@@ -85,15 +85,9 @@ void record_known_sources(IEventRepository& store, std::span<const SourceStatus>
 std::vector<SourceState> read_sources(IEventRepository& store, std::span<const ListedRelay> relays,
                                       std::span<const std::string> expected) {
   std::vector<SourceState> states;
-  // On a store that spares its flash memory, relays are not listed. There only a recorded stop shows that a source is
-  // unread.
-  const bool are_relays_listed = !store.store_traits().spares_flash;
-  if (are_relays_listed)
-    for (const std::string& name : expected) state_named(states, name);
+  for (const std::string& name : expected) state_named(states, name);
   if (const nlohmann::json note = kSourcesNote.read(store); note.is_object())
-    for (const auto& [name, entry] : note.items())
-      if (const auto stopped = time_at(entry, "stopped"); stopped || are_relays_listed)
-        state_named(states, name).since = stopped;
+    for (const auto& [name, entry] : note.items()) state_named(states, name).since = time_at(entry, "stopped");
   // Of several running readers, the one with the highest status counts. A source whose relay was lost has been unread
   // since that relay was last seen.
   for (const ListedRelay& relay : relays)

@@ -4,7 +4,7 @@
 //
 // Each kind of work has a ThrottledTask, which runs only if it was requested and its pause is over. want() requests it,
 // want_in() also sets the remaining pause, and wait() returns the time until it is due. With `spares_flash`, the store
-// is on flash storage that wears, so no history is kept and only a service with routes is listed.
+// is on flash storage that wears, so no history is kept.
 
 #include "service/status_writer.hpp"
 
@@ -52,10 +52,6 @@ StatusWriter::StatusWriter(Dependencies parts) : dependencies_(parts) {
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
-  if (ThrottledTask at_once{Duration{0}}; dependencies_.spares_flash)
-    run_and_log_errors(at_once, [&] {
-      for (const SourceStatus& source : dependencies_.sources.status()) (void)forget_source(store, source.name);
-    });
   register_relay(store);
   write_route_states(store);
   warn_of_conflicts();
@@ -100,7 +96,7 @@ std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken
   if (dependencies_.registration.stands_by()) wait = sooner(wait, standby_task_.wait());
   if (store_failing_since_)
     wait = sooner(wait, kPersistentErrorThreshold / 2);  // Nothing announces the end of an error.
-  if (dependencies_.spares_flash) return wait;
+  if (dependencies_.spares_flash && dependencies_.plan.served.sources.empty()) return wait;
   const std::optional<Duration> listing =
       sooner(sooner(registration_task_.wait(), other_relays_task_.wait()), source_status_task_.wait());
   return dependencies_.routes.empty()
@@ -148,7 +144,6 @@ void StatusWriter::check_for_free_routes(IEventRepository& store) noexcept {
 
 // Adds or renews the relay's entry in the store's list of relays.
 void StatusWriter::register_relay(IEventRepository& store) noexcept {
-  if (dependencies_.spares_flash && dependencies_.routes.empty()) return;
   run_and_log_errors(registration_task_, [&] {
     written_sources_ = dependencies_.sources.status();
     if (dependencies_.registration.stands_by()) route_states_task_.want();  // This may be a takeover.
@@ -157,7 +152,7 @@ void StatusWriter::register_relay(IEventRepository& store) noexcept {
       written_routes_.clear();  // Other relays keep only the routes of those that are listed.
       route_states_task_.want();
     }
-    if (!dependencies_.spares_flash && !written_sources_.empty()) record_known_sources(store, written_sources_, false);
+    if (!written_sources_.empty()) record_known_sources(store, written_sources_, false);
   });
   if (dependencies_.registration.must_renew_entry()) registration_task_.want();
 }
