@@ -305,6 +305,14 @@ class Rows(Case):
         self.drain(FILE, *self.source(FILE, delete_after="0s"))
         self.assertEqual(self.left(), [])
 
+    def test_delete_after_is_refused_unless_events_stay_in_the_store_for_longer(self):
+        self.drain(FILE, *self.source(FILE, delete_after="7d"), status=2)
+        self.assertIn("purge-after=7d", self.said)
+        self.waybill("rules", "--store", FILE, "purge-after=8d")
+        self.drain(FILE, *self.source(FILE, delete_after="7d"))
+        self.waybill("rules", "--store", FILE, "archive-after=1d")
+        self.drain(FILE, *self.source(FILE, delete_after="7d"), status=2)
+
     def test_delete_after_with_a_memory_store_spares_a_later_row_with_the_same_key(self):
         self.drain(MEMORY, *self.source(MEMORY, delete_after="1s"), status=2)
         self.add("existing", None)

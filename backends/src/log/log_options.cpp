@@ -65,7 +65,7 @@ TableModel own_table_model() {
 
 std::optional<Duration> parse_delete_after(const std::string& text) {
   const std::optional<Duration> age = parse_duration(text);
-  if (!age && text != "never") throw ConfigError("delete_after: '" + text + "' is no duration; write 0s, 7d or never");
+  if (!age && text != "never") throw ConfigError("delete_after: '" + text + "' is no duration; write 0s, 1d or never");
   return age;
 }
 

@@ -9,6 +9,7 @@
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/origin.hpp"
+#include "waybill/rules.hpp"
 #include "waybill/transports/store_origin.hpp"
 
 namespace waybill {
@@ -48,6 +49,18 @@ SourceDescriptor describe_log_source(std::shared_ptr<const IChangeLog> log) {
   return kind;
 }
 
+/// A row is found through its event, so it would stay for ever if the event left the store's table first.
+void require_events_outlast_rows(IEventRepository& store, Duration delete_after) {
+  if (!store.services().is_durable())
+    throw ConfigError("delete_after: a store in memory forgets what it has delivered; write 0s, or use sqlite:FILE");
+  const StoreRules rules = read_rules(store);
+  for (const std::string name : {"archive-after", "purge-after"})
+    if (const std::optional<Duration> age = parse_duration(rules.value(name)); age && *age <= delete_after)
+      throw ConfigError("delete_after: the store's rule " + name + "=" + format_duration(*age) +
+                        " removes each event before its row is due, so no row would be deleted; write a shorter "
+                        "time, or change that rule with `waybill rules`");
+}
+
 /// Implements --adopt and --seek: starts a reader with that request, and saves the position at which it arrives.
 void set_position(const IChangeLog& log, const SourceContext& context, bool adopts, const std::string& place) {
   const std::unique_ptr<IEventRepository> store = context.store.connect();
@@ -77,13 +90,12 @@ void set_position(const IChangeLog& log, const SourceContext& context, bool adop
 
 Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions options) {
   const std::string origin = detail::hex_digits(detail::fnv1a(log->settings().shown));
-  const bool keeps_rows_a_while = log->settings().delete_after > Duration{0};
+  const Duration delete_after = log->settings().delete_after.value_or(Duration{0});
   const FixedFields fixed = log->settings().fixed_fields;
   Source open = input::make_source(input::describe_log_source(std::move(log)), std::move(options));
-  const auto open_in_store = [origin, keeps_rows_a_while, open = std::move(open)](const SourceContext& context) {
+  const auto open_in_store = [origin, delete_after, open = std::move(open)](const SourceContext& context) {
     const std::unique_ptr<IEventRepository> store = context.store.connect();
-    if (!store->services().is_durable() && keeps_rows_a_while)
-      throw ConfigError("delete_after: a store in memory forgets what it has delivered; write 0s, or use sqlite:FILE");
+    if (delete_after > Duration{0}) input::require_events_outlast_rows(*store, delete_after);
     // A store in memory gets its origin, the name by which receivers know it, from the URL. With a new origin at each
     // start, a receiver would take the repetitions after a crash for new events. kRefilled notes that the store is
     // filled anew at each start.
