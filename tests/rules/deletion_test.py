@@ -98,6 +98,23 @@ class OnServer:
         self.assertIn("damaged", self.ask("restore", backup, "--force", status=1).stderr)
         self.assertEqual(self.count(), 2)
 
+    def test_a_restore_is_refused_while_a_relay_runs_on_the_outbox_or_the_job_queue(self):
+        self.ask("init")
+        backup = self.folder / "backup"
+        self.ask("backup", backup)
+        for query in "", "table=biz_message_event":
+            self.put("E1")
+            url = self.url + ("&" if "?" in self.url else "?") + query if query else self.url
+            with subprocess.Popen([WAYBILL, "relay", "--store", url, "--to", "exec:true", "--quiet"]) as relay:
+                try:
+                    eventually(lambda query=query: str(relay.pid) in self.ask("who", query=query).stdout)
+                    self.assertIn("is in use", self.ask("restore", backup, "--force", status=1).stderr)
+                finally:
+                    relay.kill()
+            self.assertEqual(self.count(), 1)
+            self.ask("restore", backup, "--force")
+            self.assertEqual(self.count(), 0)
+
     def init_debezium(self):
         sql(self.url, "CREATE TABLE outboxevent (id varchar(36) PRIMARY KEY, aggregatetype varchar(99), "
                       "aggregateid varchar(99), type varchar(99), payload text)")

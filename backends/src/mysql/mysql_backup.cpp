@@ -126,6 +126,11 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   });
   if (schema_version(mysql::Connection(store).statements()) == 0)
     (void)open_mysql(remote::in_mode(store, OpenMode::create));
+  remote::require_no_running_relay(store.table, [&](const std::optional<TableModel>& table) {
+    MysqlOptions reading = remote::in_mode(store, OpenMode::read_only);
+    reading.table = table;
+    return open_mysql(reading);
+  });
   mysql::Connection connection(remote::patient(remote::in_mode(store, OpenMode::read_write), remote::kDumpTimeout));
   backends::Statements& statements = connection.statements();
   require_current(statements, "'" + store.database + "'");

@@ -144,6 +144,11 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
       });
   if (schema_version(postgres::Connection(store).statements()) == 0)
     (void)open_postgres(remote::in_mode(store, OpenMode::create));
+  remote::require_no_running_relay(store.table, [&](const std::optional<TableModel>& table) {
+    PostgresOptions reading = remote::in_mode(store, OpenMode::read_only);
+    reading.table = table;
+    return open_postgres(reading);
+  });
   postgres::CopyConnection copier(store, OpenMode::read_write);
   backends::Statements& statements = copier.connection.statements();
   remote::Transaction transaction(copier.connection);

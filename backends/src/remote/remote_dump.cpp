@@ -7,6 +7,7 @@
 #include <set>
 
 #include "common/dialect.hpp"
+#include "waybill/detail/relay_list.hpp"
 
 namespace waybill::remote {
 
@@ -46,6 +47,26 @@ void require_empty_table(backends::Statements& statements, const std::string& ta
   if (table == names.quoted_table("waybill_note") || table == names.quoted_table("waybill_counter")) return;
   if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1" + locking)))
     throw StorageError(ErrorCode::invalid, table + " has rows; --force replaces them with the backup's");
+}
+
+// Each table has its own list of relays. One that can't be opened has no relay, and may be just what the restore is to
+// mend.
+void require_no_running_relay(const std::optional<TableModel>& chosen, const OpenTable& open) {
+  const auto relays_of = [&](const std::optional<TableModel>& table) -> std::vector<ListedRelay> {
+    try {
+      return backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return listed_relays(*open(table)); });
+    } catch (const ConfigError&) {
+      return {};
+    }
+  };
+  std::vector<std::optional<TableModel>> tables{std::nullopt, *known_table("biz_message_event")};
+  if (chosen) tables.push_back(chosen);
+  for (const std::optional<TableModel>& table : tables)
+    for (const ListedRelay& relay : relays_of(table))
+      if (relay.running)
+        throw StorageError(ErrorCode::busy, "the store is in use by process " + std::to_string(relay.pid) + " on " +
+                                                relay.host +
+                                                "; stop it, or wait a minute if it has crashed; nothing was restored");
 }
 
 }  // namespace waybill::remote

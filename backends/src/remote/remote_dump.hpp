@@ -4,6 +4,7 @@
 
 #include "common/backups.hpp"
 #include "waybill/detail/hash.hpp"
+#include "waybill/event_repository.hpp"
 
 namespace waybill::remote {
 
@@ -43,5 +44,10 @@ std::string read_dump(const std::string& path, std::string_view title, const std
 /// Throws StorageError `invalid` if the quoted table has rows. Even an unused store has notes and counters, so those
 /// may. `locking` ends the SELECT.
 void require_empty_table(backends::Statements& statements, const std::string& table, const std::string& locking = {});
+
+/// Opens the store for reading, on the given table or else on the outbox.
+using OpenTable = std::function<std::unique_ptr<IEventRepository>(const std::optional<TableModel>&)>;
+/// Throws StorageError `busy` if a relay is running on one of the tables of events that a restore replaces.
+void require_no_running_relay(const std::optional<TableModel>& chosen, const OpenTable& open);
 
 }  // namespace waybill::remote

@@ -30,8 +30,8 @@ struct BackupFacts {
 BackupFacts back_up(const SqliteOptions& store, const BackupFile& file);
 BackupFacts back_up(const MysqlOptions& store, const BackupFile& file);
 BackupFacts back_up(const PostgresOptions& store, const BackupFile& file);
-/// Replaces the store's contents with the backup, completely or not at all. Stop all users of the store first: for
-/// SQLite that is checked (StorageError `busy`), on a server it is not. Throws StorageError `corrupt` for a damaged
+/// Replaces the store's contents with the backup, completely or not at all. Stop all users of the store first.
+/// Throws StorageError `busy` if a SQLite file is open or a relay runs on a server's store, `corrupt` for a damaged
 /// backup, and `invalid` if `file.replace` is false and the SQLite file exists or a server's tables have rows.
 BackupFacts restore(const SqliteOptions& store, const BackupFile& file);
 BackupFacts restore(const MysqlOptions& store, const BackupFile& file);
