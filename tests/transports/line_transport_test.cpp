@@ -27,12 +27,12 @@ using Kind = Outcome::Kind;
 
 constexpr int kPipeBytes = 4096;
 
-/// A pipe; SIGPIPE does not end the test.
+/// A pipe. SIGPIPE has its default action, so the test ends if the transport raises it.
 class Pipe {
  public:
   enum class Size { usual, smallest, of_socket };
   explicit Pipe(Size size = Size::usual) {
-    std::signal(SIGPIPE, SIG_IGN);
+    std::signal(SIGPIPE, SIG_DFL);
     REQUIRE((size == Size::of_socket ? ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds_)
                                      : ::pipe2(fds_, O_CLOEXEC)) == 0);
     if (size == Size::smallest) REQUIRE(::fcntl(fds_[1], F_SETPIPE_SZ, kPipeBytes) == kPipeBytes);

@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <climits>
+#include <csignal>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -30,6 +31,32 @@
 #include "waybill/transports/stdout.hpp"
 
 namespace waybill {
+namespace {
+
+/// Keeps the writes of this thread from raising SIGPIPE while it lives. The signal would end a program that embeds a
+/// relay, and ignoring it for the whole process is that program's decision.
+class SigpipeGuard {
+ public:
+  SigpipeGuard() {
+    ::sigemptyset(&sigpipe_);
+    ::sigaddset(&sigpipe_, SIGPIPE);
+    ::pthread_sigmask(SIG_BLOCK, &sigpipe_, &former_mask_);
+  }
+  ~SigpipeGuard() {
+    if (::sigismember(&former_mask_, SIGPIPE) == 1) return;  // A pending signal may then be the program's own.
+    const timespec at_once{};
+    ::sigtimedwait(&sigpipe_, nullptr, &at_once);
+    ::pthread_sigmask(SIG_SETMASK, &former_mask_, nullptr);
+  }
+  SigpipeGuard(const SigpipeGuard&) = delete;
+  SigpipeGuard& operator=(const SigpipeGuard&) = delete;
+
+ private:
+  sigset_t sigpipe_{};
+  sigset_t former_mask_{};
+};
+
+}  // namespace
 
 /// A descriptor, and how far its other side has come. Thread-safe.
 class detail::LineOutput {
@@ -57,6 +84,7 @@ class detail::LineOutput {
   /// Writes whole lines, each with its line feed.
   [[nodiscard]] Written write(std::string_view lines, Clock::time_point deadline) {
     const std::lock_guard lock{writing_};
+    const SigpipeGuard guard;
     Written written;
     torn_rest_.erase(0, write_bytes(torn_rest_, deadline, written.error));
     if (written.error != 0) return written;
