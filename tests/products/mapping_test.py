@@ -177,6 +177,11 @@ class Fields(Case):
         self.assertEqual(len(self.events(shop)), 1)
         self.assertIn("WAYBILL OK", shop.waybill("check"))
 
+    def test_a_null_max_retry_count_gives_as_many_attempts_as_none(self):
+        shop = self.letters("columns.event_payload = 'meta'\npaths.max_retry_count = '$.most'")
+        shop.insert([{"id": 1, "meta": "{}"}, {"id": 2, "meta": '{"most":5}'}])
+        self.assertEqual([event["max_retry_count"] for event in self.events(shop)], [40, 5])
+
     def test_a_key_in_json_keeps_its_characters_and_digits(self):
         shop = self.letters("""columns = { event_payload = 'body', aggregate_id = 'meta' }
             paths.aggregate_id = '$.key'""", status=False)

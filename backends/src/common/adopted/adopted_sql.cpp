@@ -122,9 +122,8 @@ std::string AdoptedTable::source_field_sql(std::string_view name) const {
   if (is_integer_field(name)) {
     const std::string fallback = constant != model_.constants.end() ? constant->second
                                  : name == "event_version"          ? "1"
-                                 : name == "max_retry_count"
-                                     ? (theirs != nullptr ? "5" : std::to_string(kDefaultAttempts))
-                                     : "0";
+                                 : name == "max_retry_count"        ? std::to_string(kDefaultAttempts)
+                                                                    : "0";
     return theirs == nullptr ? fallback : as_int(*theirs, fallback);
   }
   if (constant != model_.constants.end()) {
