@@ -92,7 +92,15 @@ class Cases:
                 if table not in ("waybill_note", "waybill_schema"):
                     self.sql(f"DELETE FROM {table}")
 
-    def test_a_relay_with_the_time_zone_option_switches_the_store_to_that_zone(self):
+    def test_any_writer_sets_the_zone_of_a_store_that_no_relay_has_served(self):
+        self.init()
+        self.put("before")
+        self.put("after", "time_zone=+08:00")
+        self.ok("stats", query="time_zone=Asia/Shanghai")
+        self.assertIn("keeps its times in +08:00", self.call("stats", query="time_zone=UTC").stderr)
+        self.assert_now(self.deliver())
+
+    def test_only_init_switches_a_store_in_use_to_another_zone(self):
         self.init()
         self.write_in("+08:00")
         self.subscribe()
@@ -108,7 +116,9 @@ class Cases:
         self.insert("waits", **NOW)
         self.assertIn("waits", self.serve_subscription())
         self.assertIn("time_zone=+08:00", self.told())
-        delivered = self.deliver("time_zone=+08:00")
+        self.assertIn("keeps its times in UTC", self.call("retry", "done", query="time_zone=+08:00").stderr)
+        self.init("time_zone=+08:00")
+        delivered = self.deliver()
         self.assertEqual(set(delivered), {"due", "default", "due beside a default", "waits"})
         self.assert_now(delivered)
         self.assert_now({name: self.due_times()[name] for name in ("retry", "reminder")}, 1800)
@@ -119,9 +129,6 @@ class Cases:
         self.assertEqual(self.value("SELECT COUNT(*) FROM biz_outbox_event"), 9)
         numbers = self.serve_subscription()
         self.assertEqual(len(numbers), len(set(numbers)), numbers)
-        # Only init changes the zone again.
-        self.ok("stats", query="time_zone=Asia/Shanghai")
-        self.assertIn("keeps its times in +08:00", self.call("stats", query="time_zone=UTC").stderr)
         self.init("time_zone=UTC")
         self.assert_now({"retry": self.due_times()["retry"]}, 1800)
         self.insert("in UTC")

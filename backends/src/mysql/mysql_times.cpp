@@ -10,6 +10,7 @@
 
 #include <map>
 
+#include "common/schema/first_notes.hpp"
 #include "common/times/column_times.hpp"
 #include "common/times/zone_question.hpp"
 #include "mysql/mysql_application_table.hpp"
@@ -146,7 +147,8 @@ namespace {
 class MysqlStoreTimeFormat final : public backends::StoreTimeFormat {
  public:
   // Converts the tables if the URL asks for another zone than the noted one, unless the store is read-only. Any writer
-  // may set the first zone, but only `init` (OpenMode::create) may change one that is noted.
+  // may set the first zone of a store that no relay has served. After that only `init` (OpenMode::create) converts,
+  // because relays must be stopped for it.
   MysqlStoreTimeFormat(Store& store, OpenMode mode) : store_(store), is_waybill_table_(store.table().traits().archive) {
     // A user's table has a zone of its own, and leaves those of waybill as they are.
     if (!is_waybill_table_ || (!driver().event_tables_zone && mode != OpenMode::create)) return;
@@ -154,9 +156,10 @@ class MysqlStoreTimeFormat final : public backends::StoreTimeFormat {
     const std::optional<std::string> noted =
         store_.guarded("time zone", [&] { return noted_zone(connection_statements()); });
     const bool moves = noted && is_move(asked, *noted, store_.now());
-    if (moves && !noted->empty() && mode != OpenMode::create)
+    if (moves && mode != OpenMode::create && (!noted->empty() || was_served_in_utc()))
       throw ConfigError("time_zone=" + asked->name() + ": '" + store_.options().database + "' keeps its times in " +
-                        *noted + "; leave the option out, or change the zone with `waybill init`");
+                        (noted->empty() ? "UTC" : *noted) +
+                        "; leave the option out, or change the zone with `waybill init`");
     if (mode == OpenMode::read_only) return;
     if (moves) convert_tables_to_zone(*noted, *asked);
     if (moves || mode == OpenMode::create) set_defaults(mode);
@@ -217,6 +220,16 @@ class MysqlStoreTimeFormat final : public backends::StoreTimeFormat {
   [[nodiscard]] const backends::Driver& driver() const { return connection_statements().driver(); }
   [[nodiscard]] Zone event_tables_zone() const {
     return driver().event_tables_zone ? driver().event_tables_zone : zone_or_utc("");
+  }
+  // The zone is read again, because a relay that was started together with this process may have set it meanwhile.
+  [[nodiscard]] bool was_served_in_utc() {
+    return store_.guarded("time zone", [&] {
+      Statements& statements = connection_statements();
+      const auto has_routes = [&](const std::string& table) {
+        return statements.note(backends::note_name_for(driver(), table, notes::kRoutes)).has_value();
+      };
+      return (has_routes(backends::kOutboxName) || has_routes(backends::kJobsName)) && noted_zone(statements) == "";
+    });
   }
   void log_message(LogLevel level, const std::string& what) const {
     if (store_.options().log) store_.options().log(level, what);

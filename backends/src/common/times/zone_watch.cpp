@@ -212,7 +212,7 @@ Finding ZoneWatch::finding_of(const WriterTimeShift& shift, const NewestEventsSa
               format_offset(offsets.assumed) + ": scheduled events are delivered " + size + (east ? " late" : " early"),
           std::string(offsets.is_zone_configured ? "correct the store's time_zone, or that of [table], to "
                                                  : "add to the store's URL time_zone=") +
-              zone + ", or the zone's name if it has daylight saving time"};
+              zone + ", or the zone's name if it has daylight saving time, and run `waybill init`"};
 }
 
 bool ZoneWatch::is_first_report(const WriterTimeShift& shift) const {
