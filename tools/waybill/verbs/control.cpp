@@ -37,7 +37,7 @@ Examples:
 
 constexpr const char* kTryExamples =
     R"(Running relays send the next waiting event at once, even if the circuit breaker or a Retry-After header says to
-wait; `waybill stats` shows the result. Failed events keep their retry time; `waybill retry` makes them due now.
+wait; `waybill stats` shows the result. Events that wait for a retry become due, with all their attempts.
 
 Exit status: 1 when a given route or subscription was paused by an operator.
 
