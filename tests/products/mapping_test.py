@@ -157,6 +157,31 @@ class Fields(Case):
                 self.assertIn("has no value at $.in.my-event_no", self.reason(shop, "letters:2"))
                 self.assertEqual(shop.rows("meta", "id = 1"), [(meta,)])
 
+    def test_a_payload_path_that_finds_nothing_sends_nothing_else_of_the_column(self):
+        shop = self.letters("""columns.event_payload = 'meta'\ncolumns.content_type = 'kind'
+            paths.event_payload = '$.public'""")
+        rows = [('{"card":"4222","public":1}', None), ('{"card":"4222"}', None), ('{"card":"4222",', None),
+                ('{"card":"4222"}', "text/plain")]
+        shop.insert([{"id": n, "meta": meta, "kind": kind} for n, (meta, kind) in enumerate(rows, 1)])
+        self.assertEqual([event["event_payload"] for event in self.events(shop)], [1, None, None, None])
+
+    def test_check_warns_of_a_row_whose_status_is_null_until_it_is_mended(self):
+        shop = self.letters("columns.event_payload = 'meta'")
+        shop.insert([{"id": 1, "state": 0}, {"id": 2, "state": None}])
+        self.assertEqual(len(self.events(shop)), 1)
+        fault = "is NULL in the row with key 2"
+        self.assertIn(fault, shop.waybill("check", statuses=(1,)))
+        self.assertEqual(shop.waybill("doctor", statuses=(0, 1)).count(fault), 1)
+        with shop.transaction() as cursor:
+            cursor.execute("UPDATE letters SET state = 0 WHERE id = 2")
+        self.assertEqual(len(self.events(shop)), 1)
+        self.assertIn("WAYBILL OK", shop.waybill("check"))
+
+    def test_a_null_max_retry_count_gives_as_many_attempts_as_none(self):
+        shop = self.letters("columns.event_payload = 'meta'\npaths.max_retry_count = '$.most'")
+        shop.insert([{"id": 1, "meta": "{}"}, {"id": 2, "meta": '{"most":5}'}])
+        self.assertEqual([event["max_retry_count"] for event in self.events(shop)], [40, 5])
+
     def test_a_key_in_json_keeps_its_characters_and_digits(self):
         shop = self.letters("""columns = { event_payload = 'body', aggregate_id = 'meta' }
             paths.aggregate_id = '$.key'""", status=False)
