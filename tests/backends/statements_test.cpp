@@ -7,6 +7,7 @@
 #include "contract/shop_table.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
+#include "support/subscribers.hpp"
 #include "waybill/detail/write_once_table.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_sqlite.hpp"
@@ -28,6 +29,20 @@ void put_off_the_order_index() {
   (void)settle(*store, settlement_of(store->claim(request).events.at(0), Command::succeed));
   (void)store->claim(request);
   (void)store->claim(ordered_request());
+}
+
+void fan_out_and_purge_a_backlog() {
+  StoreFile file;
+  const auto store = file.create();
+  REQUIRE(Subscriptions(*store).add(subscription_named("all")));
+  Subscribers subscribers;
+  const auto relay = subscribers.relay(*store);
+  for (const int count : {300, 1}) {
+    append_many(*store, "B" + std::to_string(count) + "-", count);
+    subscribers.drain(*relay);
+  }
+  file.other_program().exec("UPDATE biz_outbox_event SET publish_status = 2");
+  CHECK(store->purge(file.clock->now() + 1h, 1000) == 301);
 }
 
 void claim_beside_many_scheduled() {
@@ -233,6 +248,7 @@ std::set<std::string> texts_of_a_tour() {
   mend_a_unit();
   put_off_the_order_index();
   claim_beside_many_scheduled();
+  fan_out_and_purge_a_backlog();
   (void)fail_often(10);
   consume(file);
   adopt_a_table(trace);

@@ -78,6 +78,22 @@ TEST_CASE_METHOD(LateCommit, "a subscription gets the event of a transaction tha
   CHECK(has_reached_subscriber());
 }
 
+TEST_CASE_METHOD(LateCommit, "a late commit is not overtaken in a subscription, beside few or many pending events",
+                 "[subscription][late]") {
+  NewEvent follower = make_event("follower", store->find("late")->aggregate_id);
+  if (!hide() || !has_archive()) return;
+  subscribe(subscription_named("all"));
+  append_later("e", GENERATE(3, 300));
+  (void)drain();
+  commit_late();
+  follower.id = ++last_id;
+  (void)store->append({&follower, 1});
+  for (int steps = 0; steps < 4; ++steps)  // No time passes, so no scan comes to help.
+    for (const auto& delivery : relay->step(1).deliveries) delivery();
+  const Numbers& taken = subscribers["all"].taken;
+  CHECK(Numbers(taken.end() - 2, taken.end()) == Numbers{"late", "follower"});
+}
+
 TEST_CASE_METHOD(LateCommit, "a subscription gets an event that was inserted with an explicit id below all others",
                  "[subscription][late]") {
   if (!has_archive()) return;
