@@ -111,25 +111,28 @@ double measure_in_flight_limit(Context& context, const Url& url, std::size_t win
   return megabytes;
 }
 
-/// Receives and acknowledges all that waits at the source. Returns the rate behind the first batch, so that joining a
-/// group does not count.
-double bare_consumer_rate(const Url& source) {
+/// Receives and acknowledges all that waits at the source, which is `least` messages or more. Returns the rate behind
+/// the first batch, so that joining a group does not count.
+double bare_consumer_rate(const Url& source, std::size_t least) {
   const auto consumer = brokers::make_consumer(brokers::broker_of(source), source);
-  const auto begun = std::chrono::steady_clock::now();
-  std::optional<std::chrono::steady_clock::time_point> first;
-  double seconds = 0;
+  auto last = std::chrono::steady_clock::now();
+  auto first = last;
+  std::size_t in_first = 0;
   std::size_t count = 0;
-  for (;;) {
+  while (count < least || seconds_since(last) < 1) {
     check_interrupt();
+    if (seconds_since(last) > 60) throw TransportError(source.redacted() + " sends too few messages");
     const std::size_t received = consumer->receive(std::chrono::seconds{1}).size();
-    if (received == 0 && first) return static_cast<double>(count) / seconds;
-    if (received == 0 && seconds_since(begun) > 60) throw TransportError(source.redacted() + " sends nothing");
     if (received == 0) continue;
     consumer->acknowledge();
-    if (first) count += received;
-    if (!first) first = std::chrono::steady_clock::now();
-    seconds = seconds_since(*first);
+    last = std::chrono::steady_clock::now();
+    if (count == 0) {
+      first = last;
+      in_first = received;
+    }
+    count += received;
   }
+  return static_cast<double>(count - in_first) / std::chrono::duration<double>(last - first).count();
 }
 
 /// Runs `waybill consume --drain`, and returns the rate from its first append to its last.
@@ -142,7 +145,8 @@ double rate_of_consume(Context& context, const Url& source, std::size_t count) {
   const std::vector<Event> events = context.store.open(file)->query({}, {count + 1, false, std::nullopt, false});
   context.store.remove(file);
   if (events.size() != count)
-    throw std::runtime_error("waybill consume did not store every message: " + first_line(errors));
+    throw std::runtime_error(formatted("waybill consume stored %zu events for %zu messages: ", events.size(), count) +
+                             first_line(errors));
   const auto is_later = [&](const Event& event) { return event.update_time > events.front().update_time; };
   return static_cast<double>(std::ranges::count_if(events, is_later)) /
          std::chrono::duration<double>(events.back().update_time - events.front().update_time).count();
@@ -169,13 +173,13 @@ void measure_consume(Context& context, const Url& url) {
   const std::size_t count = context.sizes.drain_events / (context.options.quick ? 2 : 10);
   context.progress("consume from " + name);
   (void)bare_client_rate(publisher, count / 10);
-  (void)bare_consumer_rate(source);
+  (void)bare_consumer_rate(source, count / 10);
   std::vector<double> bare;
   std::vector<double> bounds;
   std::vector<double> ours;
   for (unsigned round = 0; round < context.rounds; ++round) {
     (void)bare_client_rate(publisher, count);
-    bare.push_back(bare_consumer_rate(source));
+    bare.push_back(bare_consumer_rate(source, count));
     bounds.push_back(std::min(bare.back(), rate_of_appends(context, count)));
     (void)bare_client_rate(publisher, count);
     ours.push_back(rate_of_consume(context, source, count));
