@@ -13,8 +13,7 @@ waybill.configure_sqlite(db)
 
 class Billing(BaseHTTPRequestHandler):
     # A relay records the text of a refusal, but no HTML page.
-    error_content_type = "text/plain"
-    error_message_format = "%(message)s"
+    error_content_type, error_message_format = "text/plain", "%(message)s"
 
     def do_POST(self) -> None:
         try:
