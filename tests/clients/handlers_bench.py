@@ -77,7 +77,7 @@ def main():
     parser.add_argument("--events", type=int, default=200_000)
     parser.add_argument("--rounds", type=int, default=3)
     options, urls = parser.parse_args(), servers()
-    runners = ["stdout/1", "stdout/4"]  # A relay has one worker by default, and four for handlers.
+    runners = ["stdout/1", "stdout/4"]  # A relay has one worker by default.
     runners += [f"{language}/{variant}" for language in options.languages for variant in VARIANTS[language]]
     print(f"{'store':9} {'to':13} {'events/s':>9} {'ratio':>6} {'p50 ms':>7}")
     for kind in options.stores:
