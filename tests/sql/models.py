@@ -38,7 +38,8 @@ MAKES_NO_DIFFERENCE = {
     "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time", "rows_up_to": ASIDE,
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
     "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
-    "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": "bound of",
+    "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": ("bound of", "without true"),
+    "pending_aggregates": "bound of next_retry_time",
     "count_scheduled": "without publish_status",
     "has_deleted": "without deleted IS NULL",  # Only a table that a tool has altered can hold a NULL there.
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
