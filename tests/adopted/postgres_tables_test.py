@@ -118,7 +118,7 @@ class PostgresTables(unittest.TestCase):
         for body in ('{"x":"\\u0000","Value":{"In":["\\u0000","\\\\u00e9\\/"]}}', '{"Value":1}', "no JSON"):
             self.sql("INSERT INTO box (body) VALUES (%s)", body)
         self.adopt(table="paths = { event_payload = '$.Value.In' }", published_time="sent")
-        self.assertEqual(self.data(), {"box:1": ["\0", "\\u00e9/"], "box:2": {"Value": 1}, "box:3": "no JSON"})
+        self.assertEqual(self.data(), {"box:1": ["\0", "\\u00e9/"], "box:2": None, "box:3": None})
 
     def test_malformed_rows_become_dead_events_and_the_other_rows_are_delivered(self):
         self.sql("""CREATE TABLE box (id bytea PRIMARY KEY, body text DEFAULT '1', kind text, shape text, tries numeric,
