@@ -46,7 +46,7 @@ Timestamp cleaner_lease_end(const std::string& text) {
   return parse_time(text.substr(0, text.find(' '))).value_or(Timestamp{});
 }
 
-/// The cleaner works a quarter of the time at most, because above a third all of Waybill's SQLite writers pause.
+/// Without a debt the cleaner works a quarter of the time, because above a third all of Waybill's SQLite writers pause.
 Duration pause_after_step(Duration took) { return std::clamp(3 * took, kMinPauseBetweenSteps, kMaxPauseBetweenSteps); }
 
 /// Counts the events that a removal owes. It tells new events by their ids, so it sees those of every writer.
