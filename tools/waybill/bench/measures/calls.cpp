@@ -258,7 +258,7 @@ Job list_job() {
 
 std::vector<Job> change_jobs() {
   const auto purge = [](IEventRepository& store) {
-    while (store.purge(Timestamp::max(), kPlainRowsAtOnce) != 0) check_interrupt();
+    while (store.purge(store.now(), kPlainRowsAtOnce) != 0) check_interrupt();
   };
   return {
       {"cancel",
