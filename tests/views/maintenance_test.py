@@ -170,6 +170,7 @@ class Maintenance(unittest.TestCase):
             self.create("BIGINT")
             self.add_existing(size, days_ago(1, True))
             self.add_existing(300, days_ago(12, True))
+            self.database.settle()
             first = self.make_pass("--purge-after 30d")
             idle = self.make_pass("--purge-after 30d")  # On SQLite, each new connection checks all statuses.
             costs.append(self.make_pass() - idle)
@@ -195,6 +196,7 @@ class Maintenance(unittest.TestCase):
             for tenant in "ab":
                 self.add_existing(size // 2, days_ago(1, True), f"n, '{tenant}'")
                 self.add_existing(150, days_ago(12, True), f"n, '{tenant}'")
+            self.database.settle()
             self.make_pass("--purge-after 30d")
             idle = self.make_pass("--purge-after 30d")
             costs.append(self.make_pass() - idle)

@@ -70,8 +70,9 @@ class Mysql(OnServer):
         return changed(self.url, database=name)
 
     def settle(self):
-        self.run("ANALYZE TABLE biz_outbox_event, waybill_subscription_queue, waybill_subscription_held"
-                 if self.run("SHOW TABLES LIKE 'waybill_subscription'") else "ANALYZE TABLE biz_outbox_event")
+        """InnoDB renews its statistics in the background some seconds after a bulk insert, and plans change then."""
+        self.run("ANALYZE TABLE " + ", ".join(name for name, _ in self.run(
+            "SHOW FULL TABLES WHERE Table_type = 'BASE TABLE'")))
 
     def read(self, _pid):
         return int(self.run(f"SHOW GLOBAL STATUS LIKE '{self.counter}'")[0][1])
