@@ -93,5 +93,17 @@ TEST_CASE_METHOD(Contract, "an event dated in the future neither hides the oldes
   CHECK(store->purge(now() - 1min, 10) == 2);
 }
 
+TEST_CASE_METHOD(Contract, "the first and the last Timestamp are bounds like any other", "[clock]") {
+  append({"one", "two"});
+  for (const Event& event : claim()) REQUIRE(succeed(event) == SettleStatus::applied);
+  EventFilter always;
+  always.created_from = Timestamp::min();
+  always.created_until = Timestamp::max();
+  CHECK(store->query(always, {}).size() == 2);
+  CHECK(store->purge(Timestamp::min(), 10) == 0);
+  CHECK(store->purge(Timestamp::max(), 1) == 1);
+  CHECK(store->purge(Timestamp::max(), 10) == 1);
+}
+
 }  // namespace
 }  // namespace waybill::test

@@ -212,7 +212,9 @@ void Prepared::put(std::string_view value) {
 
 void Prepared::put(Timestamp value) {
   const std::size_t at = place(MYSQL_TYPE_DATETIME);
-  parameters_[at].time = to_mysql(zone_ ? zone_->to_steady(value) : value);
+  // A server reads a later time as NULL or as zeros, so that a bound such as Timestamp::max() would match nothing.
+  const auto storable = [](Timestamp time) { return std::clamp(time, remote::kFirstTime, remote::kLastTime); };
+  parameters_[at].time = to_mysql(storable(zone_ ? zone_->to_steady(storable(value)) : value));
   binds_[at].buffer = &parameters_[at].time;
 }
 

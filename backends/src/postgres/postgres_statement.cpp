@@ -34,8 +34,6 @@ constexpr Oid kNumeric = 1700;
 constexpr Oid kUuid = 2950;
 constexpr Oid kJsonb = 3802;
 
-constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
-
 // What each `{name}` in the SQL of sql/postgres stands for. publish_status is 0 for pending, 1 for in progress, and 3
 // for failed.
 constexpr std::array<backends::Substitution, 19> kSqlSubstitutions{{
@@ -151,9 +149,9 @@ void PreparedStatement::put(std::string_view value) {
 }
 
 void PreparedStatement::put(Timestamp value) {
-  bind_next_parameter(kTimestamptz, value < remote::kFirstTime ? "-infinity"
-                                    : value > kLastTime        ? "infinity"
-                                                               : format_time(value));
+  bind_next_parameter(kTimestamptz, value < remote::kFirstTime  ? "-infinity"
+                                    : value > remote::kLastTime ? "infinity"
+                                                                : format_time(value));
 }
 
 Statement& PreparedStatement::add_bytes(std::string_view bytes) {
@@ -232,7 +230,7 @@ Timestamp PreparedStatement::time(int column) const {
   constexpr std::int64_t kMostDays = 4'000'000;
   const Duration since = oid(column) == kDate ? std::chrono::days{std::clamp(integer(column), -kMostDays, kMostDays)}
                                               : Duration{integer(column)};
-  return kServerEpoch + std::clamp(since, remote::kFirstTime - kServerEpoch, kLastTime - kServerEpoch);
+  return kServerEpoch + std::clamp(since, remote::kFirstTime - kServerEpoch, remote::kLastTime - kServerEpoch);
 }
 
 std::string schema_prefix(const std::string& schema) { return schema.empty() ? "" : dialect().quoted(schema) + "."; }

@@ -18,6 +18,7 @@ using backends::Statements;
 
 /// Times before the year 1, such as MySQL's zero date, are read as this.
 inline constexpr Timestamp kFirstTime = std::chrono::sys_days{std::chrono::year{1} / 1 / 1};
+inline constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
 
 /// An error of a server or of its client library. Within a transaction it undoes only its statement, unless it is
 /// `busy` or breaks the connection.
