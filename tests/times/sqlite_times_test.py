@@ -100,6 +100,17 @@ class OwnTables(InFile):
         self.assertCountEqual(self.deliver(), expected)
         self.assertCountEqual(self.serve_subscription(), expected)
 
+    def test_a_purge_spares_rows_that_were_finished_recently_in_any_unit(self):
+        for unit, scale in UNITS.items():
+            for days in 1, 9:
+                self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, "
+                         "event_source, publish_channel, event_payload, publish_status, update_time) "
+                         "VALUES (?, 'ORDER', '1', 'PAID', 'shop', 'MQ', '{}', 4, ?)",
+                         f"{unit} {days}", int(time.time() - days * 86400) * scale)
+        self.ok("purge", "--older-than", "7d")
+        self.assertEqual({no for no, in self.sql("SELECT event_no FROM biz_outbox_event")} - {"nanos 9"},
+                         {f"{unit} 1" for unit in UNITS})
+
     def test_times_written_by_an_unset_clock_are_not_rescaled_to_another_unit(self):
         soon = int(time.time()) + 1800  # As microseconds it is half an hour after the boot.
         self.insert("scheduled", create_time=5_000_000, update_time=5_000_000, next_retry_time=soon)

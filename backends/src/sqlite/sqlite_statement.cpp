@@ -33,7 +33,7 @@ namespace {
 
 // Days as numbers since 1970, rounded down also before it. A time beyond what date() can tell, by plain SQL only,
 // counts for the first or the last day.
-constexpr std::array<backends::Substitution, 7> kTimeNames{{
+constexpr std::array<backends::Substitution, 8> kTimeNames{{
     {"day", "max(-719528, min(2932896, (create_time + 62167219200000000) / 86400000000 - 719528))"},
     {"stat_day", "(CAST(strftime('%s', stat_date) AS INTEGER) / 86400)"},
     {"date", "date(?1 * 86400, 'unixepoch')"},
@@ -42,6 +42,12 @@ constexpr std::array<backends::Substitution, 7> kTimeNames{{
     {"claim_time", "?1"},
     {"horizon", "(?1 + 600000000)"},
     {"shortest_schedule", "5000000"},
+    // An application that finishes a row may write seconds or milliseconds, which as microseconds are in 1970. So a
+    // row is old only if it is old in each unit. A bound before 2001 is of a clock that was not set, and means 1970.
+    {"finished_before",
+     "update_time < ?1 AND (?1 < 1000000000000000 OR update_time > 1000000000000000"
+     " OR (update_time NOT BETWEEN ?1 / 1000000 AND strftime('%s', 'now') + 86400"
+     " AND update_time NOT BETWEEN ?1 / 1000 AND (strftime('%s', 'now') + 86400) * 1000))"},
 }};
 
 std::string json_text_list(std::span<const std::string_view> items) {

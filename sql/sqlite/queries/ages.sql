@@ -7,7 +7,7 @@ SELECT max(update_time) FROM (SELECT update_time FROM biz_outbox_event WHERE id 
 -- name: count_finished
 -- ?1 before, ?2 limit.
 SELECT count(*) FROM (
-    SELECT 1 FROM {table} WHERE (+publish_status = 2 OR +publish_status = 4) AND update_time < ?1{unowed} LIMIT ?2)
+    SELECT 1 FROM {table} WHERE (+publish_status = 2 OR +publish_status = 4) AND {finished_before}{unowed} LIMIT ?2)
 
 -- name: finished_between
 -- ?1 behind this id, ?2 from, ?3 until, ?4 limit.

@@ -35,14 +35,14 @@ WHERE id IN (SELECT value FROM json_each(?1)) ORDER BY id
 -- name: finished
 -- ?1 before, ?2 limit. +: by id, not by an index of the status, which would read all finished events for each batch.
 SELECT id, length(event_payload) FROM biz_outbox_event
-WHERE (+publish_status = 2 OR +publish_status = 4) AND update_time < ?1{unowed}
+WHERE (+publish_status = 2 OR +publish_status = 4) AND {finished_before}{unowed}
 ORDER BY id LIMIT ?2
 
 -- name: still_finished
 -- ?1 before, ?2 ids as JSON: those of them that are in this table and may go.
 SELECT id FROM {table} NOT INDEXED
 WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publish_status = 4)
-  AND update_time < ?1{unowed}
+  AND {finished_before}{unowed}
 
 -- name: referring_keys
 -- ?1 table. Each enforced foreign key to it that can refuse or spread a DELETE: the table that has the key, its
