@@ -281,6 +281,14 @@ def created_tables_get_the_drivers_zone(world):
         assert start(url, "time_zone=UTC") == start(url, "loc=Local") == [] and zone_of(url) == "", "it was in use"
 
 
+def inbox_name_keeps_its_table(world):
+    world.init()
+    assert world.drain(inbox="billing") == world.drain(inbox="billing") == []
+    refusal = world.drain(inbox="billing", table="biz_message_event")
+    assert "biz_outbox_event and biz_message_event, have the inbox name 'billing'" in refusal, refusal
+    assert world.drain(inbox="mail", table="biz_message_event") == []
+
+
 def failed_starts(world):
     for settings, cause in (({}, "waybill init"), ({"program": "/nowhere/waybill"}, "/nowhere/waybill")):
         service = world.start(**settings)
@@ -469,6 +477,7 @@ def plan(language, variant, kinds):
     if language != "python" and not blocks:  # The URLs of Python's drivers name no zone.
         yield created_tables_get_the_drivers_zone, "mariadb"
     kind = KILLED_ON[language, variant]
+    yield inbox_name_keeps_its_table, "sqlite" if blocks or kind not in kinds else kind
     for case in (messages_in_new_tables, drain_handles_what_is_due, kills):
         yield case, kind if kind in kinds else "mariadb"
 

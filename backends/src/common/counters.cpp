@@ -3,6 +3,8 @@
 
 #include "common/counters.hpp"
 
+#include "waybill/detail/notes.hpp"
+
 namespace waybill::backends {
 namespace {
 
@@ -14,6 +16,7 @@ std::string counter_name(const Statements& statements, std::string_view name) {
 }  // namespace
 
 std::string note_name(const Statements& statements, const std::string& of, std::string_view name) {
+  if (name.starts_with(notes::kInboxTable.name)) return statements.driver().kept_name(std::string(name));
   return of.empty() ? std::string(name) : statements.driver().kept_name(std::string(name) + " of " + of);
 }
 

@@ -66,7 +66,7 @@ class Registration(unittest.TestCase):
             for query, options in (("", table), ("", {"store_options": table}), ("?table=biz_message_event", {})):
                 messages = waybill.Handlers(url + query, **settings(database=engine, **options))
                 messages.on("C", inbox="billing")(plain)
-                self.assertRaisesRegex(WaybillError, "two tables", messages.start)
+                self.assertRaisesRegex(WaybillError, "different tables", messages.start)
 
 
 class WithStore(unittest.TestCase):

@@ -149,7 +149,11 @@ func (h *Handlers) prepare(options HandlersOptions, outcomes *drainOutcomes) (*l
 	if err != nil {
 		return nil, err
 	}
-	return newLaunch(options, byType, outcomes)
+	inboxes, err := inboxNames(h.registered)
+	if err != nil {
+		return nil, err
+	}
+	return newLaunch(options, byType, inboxes, outcomes)
 }
 
 func (h *Handlers) supervise() (*supervisor, error) {
@@ -159,11 +163,7 @@ func (h *Handlers) supervise() (*supervisor, error) {
 	if err != nil {
 		return nil, err
 	}
-	release, err := reserveInboxes(h.options.servedTable(), h.registered)
-	if err != nil {
-		return nil, err
-	}
-	h.latest = startSupervisor(l, release)
+	h.latest = startSupervisor(l)
 	return h.latest, nil
 }
 

@@ -21,16 +21,10 @@ func (h *Handlers) Drain(ctx context.Context) ([]HandlerEvent, error) {
 	options.Concurrency, options.RelayArguments = 1, append([]string{"--drain"}, options.RelayArguments...)
 	h.mutex.Lock()
 	l, err := h.prepare(options, outcomes)
-	registered := h.registered
 	h.mutex.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	release, err := reserveInboxes(options.servedTable(), registered)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
 	relay, err := startRelay(l, func(*relayProcess) {})
 	if err != nil {
 		return nil, err

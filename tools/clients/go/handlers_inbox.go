@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"sync"
 )
 
 // InboxHandler is a handler that runs in one transaction with the inbox, for [Handlers.HandleOnce].
@@ -91,43 +90,19 @@ func (i *Inbox) once(ctx context.Context, tx Executor, consumer, eventNo string,
 	return nil
 }
 
-// inboxUse is the table that one running set of handlers serves, and its inbox names.
-type inboxUse struct {
-	table string
-	names map[string]bool
-}
-
-var (
-	inboxUsesMutex sync.Mutex
-	inboxUses      = map[*inboxUse]bool{}
-)
-
-// reserveInboxes refuses an inbox name under which two handlers of this process could record the same number.
-func reserveInboxes(table string, registered []registration) (release func(), err error) {
-	const shared = "waybill: two handlers of %s have the inbox name '%s', so one would hide events from the other"
-	inboxUsesMutex.Lock()
-	defer inboxUsesMutex.Unlock()
-	use := &inboxUse{table, map[string]bool{}}
+// inboxNames refuses a name that two handlers of one type share. The relay refuses one that two tables share.
+func inboxNames(registered []registration) (names []string, err error) {
 	for i, r := range registered {
 		if r.inbox == "" {
 			continue
 		}
 		for _, earlier := range registered[:i] {
 			if earlier.inbox == r.inbox && earlier.eventType == r.eventType {
-				return nil, fmt.Errorf(shared, "the type '"+r.eventType+"'", r.inbox)
+				return nil, fmt.Errorf("waybill: two handlers of the type '%s' have the inbox name '%s', "+
+					"so one would hide events from the other", r.eventType, r.inbox)
 			}
 		}
-		for other := range inboxUses {
-			if other.names[r.inbox] && other.table != table {
-				return nil, fmt.Errorf(shared, "different tables", r.inbox)
-			}
-		}
-		use.names[r.inbox] = true
+		names = append(names, r.inbox)
 	}
-	inboxUses[use] = true
-	return func() {
-		inboxUsesMutex.Lock()
-		defer inboxUsesMutex.Unlock()
-		delete(inboxUses, use)
-	}, nil
+	return names, nil
 }

@@ -26,6 +26,7 @@ type startMessage struct {
 	Protocol     int               `json:"protocol"`
 	Store        string            `json:"store"`
 	Types        []string          `json:"types"`
+	Inboxes      []string          `json:"inboxes,omitempty"`
 	User         string            `json:"user,omitempty"`
 	Password     string            `json:"password,omitempty"`
 	Table        string            `json:"table,omitempty"`

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"log"
-	"net/url"
 	"os"
 	"sort"
-	"strings"
 	"time"
 
 	"waybill/internal/program"
@@ -44,13 +42,6 @@ type HandlersOptions struct {
 	Trace func(ctx context.Context, carrier Carrier) context.Context
 }
 
-// servedTable follows the relay: Table wins over StoreOptions, and those win over the URL.
-func (o HandlersOptions) servedTable() string {
-	// A DSN's password may hold a question mark. A malformed option is for the relay to report.
-	query, _ := url.ParseQuery(o.Store[strings.LastIndex(o.Store, "?")+1:])
-	return orElse(orElse(o.Table, o.StoreOptions["table"]), orElse(query.Get("table"), "biz_outbox_event"))
-}
-
 // Logger is the part of *slog.Logger that this package uses. It must be safe for concurrent use.
 type Logger interface {
 	Debug(message string, args ...any)
@@ -79,7 +70,8 @@ type launch struct {
 // launchKey marks the context of a handler with its launch.
 type launchKey struct{}
 
-func newLaunch(o HandlersOptions, byType map[string][]Handler, outcomes *drainOutcomes) (*launch, error) {
+func newLaunch(o HandlersOptions, byType map[string][]Handler, inboxes []string,
+	outcomes *drainOutcomes) (*launch, error) {
 	if o.Store == "" {
 		return nil, errors.New("waybill: Store must be a URL or a path")
 	}
@@ -93,6 +85,7 @@ func newLaunch(o HandlersOptions, byType map[string][]Handler, outcomes *drainOu
 	start := startMessage{
 		Kind: "start", Protocol: 1, Store: store, User: o.User, Password: o.Password, Table: o.Table, Match: o.Match,
 		StoreOptions: o.StoreOptions, CreateTables: o.CreateTables, Concurrency: o.Concurrency, Drain: outcomes != nil,
+		Inboxes: inboxes,
 	}
 	if o.Timeout > 0 {
 		start.TimeoutMs = (o.Timeout - 1).Milliseconds() + 1 // Rounding down could give 0, which is the default.

@@ -27,7 +27,7 @@ type supervisor struct {
 	restarts int
 }
 
-func startSupervisor(l *launch, onEnd func()) *supervisor {
+func startSupervisor(l *launch) *supervisor {
 	wanted, stop := context.WithCancel(context.Background())
 	s := &supervisor{
 		launch: l, stop: stop, ready: make(chan struct{}), finished: make(chan struct{}), trouble: "no relay is ready",
@@ -37,7 +37,6 @@ func startSupervisor(l *launch, onEnd func()) *supervisor {
 		s.mutex.Lock()
 		s.serving, s.trouble = nil, "the handlers are not running"
 		s.mutex.Unlock()
-		onEnd()
 		close(s.finished)
 	}()
 	return s

@@ -21,6 +21,7 @@
 #include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "waybill/backends/detail/driver_zone.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/transports/exec.hpp"
 
@@ -120,6 +121,23 @@ void require_no_other_relay(const RoutePattern& match, const Session& session) t
   if (error.code() != ErrorCode::schema) throw;  // The start creates the tables, or says that they are missing.
 }
 
+/// The inbox knows an event only by its number, which another table may use too. So an inbox name belongs to the first
+/// table whose handlers use it.
+void reserve_inbox_name(IEventRepository& store, const std::string& inbox, const std::string& table) {
+  const auto note = notes::kInboxTable + inbox;
+  try {
+    if (!note.exists(store)) note.add(store, table);
+  } catch (const StorageError& error) {
+    // Handlers also run as a user who may only read notes, and on a full disk, which their deliveries relieve.
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::full) throw;
+  }
+  if (const std::string owner = note.read(store); !owner.empty() && owner != table)
+    throw ConfigError("handlers of different tables, " + owner + " and " + table + ", have the inbox name '" + inbox +
+                      "', so one would hide events from the other; give each a name of its own. If you have renamed "
+                      "the table, delete the row '" +
+                      note.name + "' from waybill_note");
+}
+
 }  // namespace
 
 int run_as_child_of_service(RelayArguments& arguments, Session& session, const std::function<int()>& run) {
@@ -146,6 +164,11 @@ int run_as_child_of_service(RelayArguments& arguments, Session& session, const s
   if (arguments.drain) require_no_other_relay(start.route_pattern, session);
   session.transports.add("service", service_transport_entry(link, start.handlers.timeout));
   add_service_route(start, arguments, session);
+  arguments.prepare_store = [&](IEventRepository& store) {
+    const std::optional<TableModel> table = adopted_table_of(session);
+    for (const std::string& inbox : start.inbox_names)
+      reserve_inbox_name(store, inbox, table ? table->table : "biz_outbox_event");
+  };
   arguments.while_running = [&](const RelayService& relay) {
     link.send(object_text({{"kind", "ready"}, {"concurrency", start.handlers.concurrency}}));
     return status.serve(relay, session, [&](const std::string& line) { link.send(line); });

@@ -72,7 +72,8 @@ StartMessage StartMessage::parse(std::string_view line) {
           read_message_field<bool>(message, "create_tables"),
           parse_handler_settings(message),
           read_message_field<bool>(message, "drain"),
-          read_message_field<std::string>(message, "store")};
+          read_message_field<std::string>(message, "store"),
+          read_message_field<std::vector<std::string>>(message, "inboxes")};
 }
 
 }  // namespace waybill::cli

@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "waybill/routing.hpp"
 #include "waybill/transports/detail/service_link.hpp"
@@ -17,6 +18,7 @@ struct StartMessage {
   transports::ServiceHandlers handlers{};  ///< A drain may have none, and then only prepares the tables.
   bool drain{false};                       ///< The package expects the relay to end by itself, and will not restart it.
   std::string driver_url{};                ///< The URL as it was given, with the options that only its driver knows.
+  std::vector<std::string> inbox_names{};
 
   /// Throws ConfigError, which quotes no password.
   [[nodiscard]] static StartMessage parse(std::string_view line);

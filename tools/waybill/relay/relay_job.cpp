@@ -107,15 +107,23 @@ void raise_open_file_limit() {
 class StoreConnector {
  public:
   StoreConnector(const Session& store, const RelayArguments& arguments)
-      : store_(store), flags_(arguments.service), create_tables_(arguments.create_tables) {}
+      : store_(store),
+        flags_(arguments.service),
+        create_tables_(arguments.create_tables),
+        prepare_(arguments.prepare_store) {}
 
   std::unique_ptr<IEventRepository> connect() {
     std::unique_lock lock(mutex_);
     if (early_connection_) return std::move(early_connection_);
     if (create_tables_) create_missing_tables(store_, flags_);
     create_tables_ = false;
-    lock.unlock();
-    return store_.open(OpenMode::read_write);
+    if (!prepare_) lock.unlock();
+    std::unique_ptr<IEventRepository> connection = store_.open(OpenMode::read_write);
+    if (lock.owns_lock()) {
+      prepare_(*connection);
+      prepare_ = nullptr;
+    }
+    return connection;
   }
   /// Connects now, so that an error shows at once, and keeps the connection for the next connect().
   void connect_early() { early_connection_ = connect(); }
@@ -124,6 +132,7 @@ class StoreConnector {
   const Session& store_;
   const ServiceOptions& flags_;
   bool create_tables_;
+  std::function<void(IEventRepository&)> prepare_;
   std::mutex mutex_;
   std::unique_ptr<IEventRepository> early_connection_;
 };

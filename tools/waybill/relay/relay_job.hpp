@@ -25,6 +25,9 @@ struct RelayArguments {
   std::vector<std::string> allowed_destination_globs{};  ///< The globs of --allow-destination.
   /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};
+  /// The function gets the first connection to a store before anything else does, and the next one if it has thrown.
+  /// It may be empty.
+  std::function<void(IEventRepository&)> prepare_store{};
   /// The function is called when the service is open, and its result lives until the run is over. It may be empty.
   std::function<std::shared_ptr<void>(const RelayService&)> while_running{};
   /// The function learns of a signal to stop, and how long work under way may still take. It may be empty.

@@ -135,6 +135,9 @@ inline constexpr Note<std::string> kApplicationsTable{"application made "};
 inline constexpr Note<std::string> kApplicationsOutbox{"application made biz_outbox_event"};
 /// + a table of copies. A line `FIELD\tCOLUMN` for each field, by `init`. Lost: `init` may refuse a rename.
 inline constexpr Note<std::string> kCopiedFields{"fields of "};
+/// + an inbox name. The table whose handlers use it, by their relay. It has this name for every table. Lost: handlers
+/// of another table may take the name, and then skip events.
+inline constexpr Note<std::string> kInboxTable{"table for inbox "};
 
 // These only inform, or save work. Losing one is harmless.
 

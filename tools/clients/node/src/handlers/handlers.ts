@@ -7,13 +7,11 @@ import { logTo } from "./log";
 import type { Report } from "./messages";
 import type { HandlersOptions, HandlersStatus } from "./options";
 import { type Launch, Relay } from "./relay";
-import { storeOf, tableOf } from "./store";
+import { storeOf } from "./store";
 import { Supervisor } from "./supervisor";
 
 type Types = string | readonly string[];
 type InboxHandler<Transaction> = (event: HandlerEvent, transaction: Transaction) => unknown;
-
-const running = new Set<Handlers>();
 
 /** Calls functions of this process for the events of one table. It runs the real relay as a child process. */
 export class Handlers {
@@ -21,6 +19,7 @@ export class Handlers {
   private readonly byType = new Map<string, Handler[]>();
   private readonly typesByInbox = new Map<string, string[]>();
   private supervisor: Supervisor | undefined;
+  private isRunning = false;
 
   constructor(private readonly options: HandlersOptions) {
     if (typeof options?.store !== "string" || !options.store) throw new TypeError("store must be a URL or a path");
@@ -33,7 +32,7 @@ export class Handlers {
   /** Adds a handler that runs in one transaction with the inbox, so that its work in that database is done once. */
   on<Transaction>(types: Types, inbox: Inbox<Transaction>, handler: InboxHandler<Transaction>): this;
   on(types: Types, ...rest: [Handler] | [Inbox<unknown>, InboxHandler<unknown>]): this {
-    if (running.has(this)) throw new Error("add handlers before start()");
+    if (this.isRunning) throw new Error("add handlers before start()");
     const list = [...new Set([types].flat())];
     if (list.length === 0 || list.some((type) => typeof type !== "string" || !type)) {
       throw new TypeError("a handler needs an event type, or a list of them");
@@ -71,7 +70,7 @@ export class Handlers {
     const outcomes: Outcomes = { handled: [], failures: [] };
     const relayArguments = [...this.options.relayArguments ?? [], "--drain"];
     const options = { ...this.options, concurrency: 1, relayArguments };
-    const relay = new Relay(launchOf(options, this.byType, outcomes), new Set(), () => {});
+    const relay = new Relay(this.launch(options, outcomes), new Set(), () => {});
     let isLate = false;
     const timer = setTimeout(() => {
       isLate = true;
@@ -99,7 +98,7 @@ export class Handlers {
   /** Asks the relay whether events arrive, and waits at most `timeoutMs` for its answer. */
   async status({ timeoutMs = 5000 } = {}): Promise<HandlersStatus> {
     positiveInt32("timeoutMs", timeoutMs);
-    const report: Report = this.supervisor && running.has(this) ? await this.supervisor.report(timeoutMs) :
+    const report: Report = this.supervisor && this.isRunning ? await this.supervisor.report(timeoutMs) :
       { state: "critical", summary: "the handlers are not running" };
     const { state, summary, backlog = null, dead = null, delivered = 0, retried = 0, rejected = 0 } = report;
     return {
@@ -112,47 +111,42 @@ export class Handlers {
   private reserveInbox(name: string, types: string[]): void {
     const taken = this.typesByInbox.get(name) ?? [];
     const shared = types.find((type) => taken.includes(type));
-    if (shared) throw sharedInbox(name, `the type '${shared}'`);
+    if (shared) {
+      throw new Error(`two handlers of the type '${shared}' have the inbox name '${name}', ` +
+        "so one would hide events from the other");
+    }
     this.typesByInbox.set(name, [...taken, ...types]);
   }
 
   private checkStart(): void {
-    if (running.has(this)) throw new Error("the handlers are running already");
+    if (this.isRunning) throw new Error("the handlers are running already");
     if (this.byType.size === 0) throw new Error("there is no handler; add one with on()");
-    for (const other of running) {
-      const name = [...this.typesByInbox.keys()].find((own) => other.typesByInbox.has(own));
-      if (name && tableOf(other.options) !== tableOf(this.options)) throw sharedInbox(name, "different tables");
-    }
+  }
+
+  private launch(options: HandlersOptions, outcomes?: Outcomes): Launch {
+    const { user, password, table, match, concurrency, relayArguments = [] } = options;
+    const store = storeOf(options);
+    const start = JSON.stringify({
+      kind: "start", protocol: 1, store, types: [...this.byType.keys()], user, password, table,
+      match, concurrency, store_options: options.storeOptions, create_tables: options.createTables,
+      inboxes: [...this.typesByInbox.keys()], timeout_ms: options.timeoutMs, drain: outcomes && true,
+    });
+    return {
+      program: findProgram(options.program), relayArguments: [...relayArguments], cwd: process.cwd(),
+      env: environment(), start, handlers: this.byType, log: logTo(options.logger), outcomes,
+    };
   }
 
   private supervise(): Supervisor {
     this.checkStart();
-    this.supervisor = new Supervisor(launchOf(this.options, this.byType), () => running.delete(this));
-    running.add(this);
+    this.supervisor = new Supervisor(this.launch(this.options), () => (this.isRunning = false));
+    this.isRunning = true;
     return this.supervisor;
   }
 }
 
 /** Node's own function of this name misses a method that went through `bind`. */
 const isGeneratorFunction = (value: unknown) => Object.prototype.toString.call(value).endsWith("GeneratorFunction]");
-
-function sharedInbox(name: string, what: string): Error {
-  return new Error(`two handlers of ${what} have the inbox name '${name}', so one would hide events from the other`);
-}
-
-function launchOf(options: HandlersOptions, handlers: Launch["handlers"], outcomes?: Outcomes): Launch {
-  const { user, password, table, match, concurrency, relayArguments = [] } = options;
-  const store = storeOf(options);
-  const start = JSON.stringify({
-    kind: "start", protocol: 1, store, types: [...handlers.keys()], user, password, table,
-    match, concurrency, store_options: options.storeOptions, create_tables: options.createTables,
-    timeout_ms: options.timeoutMs, drain: outcomes && true,
-  });
-  return {
-    program: findProgram(options.program), relayArguments: [...relayArguments], cwd: process.cwd(), env: environment(),
-    start, handlers, log: logTo(options.logger), outcomes,
-  };
-}
 
 /** Node exits when it has only promises to wait for, and the relay's pipes are set not to count. */
 async function keepingAlive(promise: Promise<void> | undefined): Promise<void> {

@@ -1,14 +1,10 @@
-// Reads the store and its table from the settings of handlers.
+// Reads the store from the settings of handlers.
 import { storeUrl } from "../program";
 import type { HandlersOptions } from "./options";
 
 /** As in the relay, `storeOptions` win over the URL. */
 function optionOf({ store, storeOptions }: HandlersOptions, name: string): string | null {
   return storeOptions?.[name] ?? new URLSearchParams(/\?.*/.exec(store)?.[0]).get(name);
-}
-
-export function tableOf(options: HandlersOptions): string {
-  return options.table || optionOf(options, "table") || "biz_outbox_event";
 }
 
 /** With `ssl=true`, pg checks the server's certificate, while the relay would only encrypt. */

@@ -31,7 +31,6 @@ from .values import HandlerEvent, HandlerStatus, RetryLater
 F = TypeVar("F", bound=Callable[..., Any])
 
 _KILL_TIME = timedelta(seconds=5)
-_started: set["BaseHandlers"] = set()
 # Each process has its own lock, because a fork may inherit one in the locked state.
 _start_locks: dict[int, threading.Lock] = {}
 
@@ -129,33 +128,19 @@ class BaseHandlers:
         if not self._routes:
             raise WaybillError("no handler is registered; import the modules that have them before the start")
         command = [find_program(self.program), "relay", "--handlers", "--log-format", "json", *self.arguments]
+        inboxes = {handler.inbox for handlers in self._routes.values() for handler in handlers if handler.inbox}
         return Launch(command, os.getcwd(), program_environment(), {
             "protocol": 1, "store": store_url(store, "service"), "types": list(self._routes), "table": self.table,
+            "inboxes": sorted(inboxes),
             "store_options": dict(self.store_options), "match": self.match, "create_tables": self.create_tables,
             "concurrency": self.concurrency, "timeout_ms": self.timeout and self.timeout // timedelta(milliseconds=1)})
-
-    def _inboxes(self) -> set[str]:
-        return {handler.inbox for handlers in self._routes.values() for handler in handlers if handler.inbox}
-
-    def _check_other_tables(self, launch: Launch) -> None:
-        database, table = _database_and_table(launch)
-        for other in _started.copy():
-            running = other._running()
-            if not running:
-                continue
-            other_database, other_table = _database_and_table(running.launch)
-            if other_database == database and other_table != table and (shared := self._inboxes() & other._inboxes()):
-                raise WaybillError(f"handlers of two tables have the inbox name '{min(shared)}', "
-                                   "so an event would hide the other table's event of the same number")
 
     async def _start(self, workers: Workers) -> None:
         supervisor = Supervisor(self._launch(self.store), workers, self.logger)
         with _start_locks.setdefault(os.getpid(), threading.Lock()):
             if self._running():
                 raise WaybillError("the handlers are running already")
-            self._check_other_tables(supervisor.launch)
             self._latest = supervisor
-            _started.add(self)
         try:
             start_thread("relay", supervisor.run)
             await self._wait(supervisor.started, None)
@@ -170,7 +155,6 @@ class BaseHandlers:
         if not supervisor:
             return
         supervisor.stop()
-        _started.discard(self)
         if working_for.get() is supervisor:
             return  # The relay waits for this very handler.
         try:
@@ -201,8 +185,10 @@ class BaseHandlers:
         with TemporaryDirectory(prefix="waybill-drain.") as folder:
             path = os.path.join(folder, "copy.db")
             launch = self._launch(path)
-            named = {**launch.start_message, "store": self.store if isinstance(self.store, str) else ""}
-            if _database_and_table(replace(launch, start_message=named))[1] != "biz_outbox_event":
+            # As in the relay, the setting `table` wins over the store options, and those win over the URL.
+            query = self.store.partition("?")[2] if isinstance(self.store, str) else ""
+            table = self.table or {**dict(parse_qsl(query)), **self.store_options}.get("table")
+            if table and table != "biz_outbox_event":
                 raise WaybillError("only the outbox table can be drained through the test's connection; "
                                    "commit the events to a server or a file")
             launch = replace(launch, start_message={**launch.start_message, "store_options": {}})
@@ -251,14 +237,6 @@ class BaseHandlers:
         answer = supervisor.ask_status()
         await self._wait(answer, timeout)
         return answer.result() if answer.done() else supervisor.own_status("unknown", "the relay does not answer")
-
-
-def _database_and_table(launch: Launch) -> tuple[str, str]:
-    """As in the relay, the setting `table` wins over the store options, and those win over the URL."""
-    start: Mapping[str, Any] = launch.start_message
-    database, _, query = start["store"].partition("?")
-    options = dict(parse_qsl(query)) | start["store_options"]
-    return database, start["table"] or options.get("table") or "biz_outbox_event"
 
 
 def _check_duration(name: str, value: object) -> None:

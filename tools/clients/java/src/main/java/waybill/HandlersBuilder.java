@@ -36,6 +36,7 @@ public final class HandlersBuilder {
     /** Adds a handler after those that the type has. The type {@code *} stands for all that have no handler. */
     public HandlersBuilder handle(String type, EventHandler handler) {
         if (type.isEmpty()) throw new IllegalArgumentException("a handler's event type is empty");
+        if (handler instanceof InboxRules.Named named) inboxes.claim(named.inbox(), type);
         byType.merge(type, handler, (first, second) -> event -> {
             try {
                 first.handle(event);
@@ -57,8 +58,7 @@ public final class HandlersBuilder {
     public HandlersBuilder handleOnce(String type, String inbox, EventHandler.InTransaction handler) {
         if (dataSource == null) throw new IllegalStateException("an inbox needs Handlers.on(dataSource)");
         Objects.requireNonNull(handler, "handler");
-        inboxes.claim(inbox, "", type);
-        return handle(type, event -> Inbox.handleOnce(dataSource, inbox, event, handler));
+        return handle(type, new InboxRules.Named(inbox, event -> Inbox.handleOnce(dataSource, inbox, event, handler)));
     }
 
     /** Names the database. The DataSource is then asked for neither its URL nor its login. */
@@ -189,6 +189,7 @@ public final class HandlersBuilder {
         EventHandler all = event -> handlers.getOrDefault(event.eventType(), others).handle(event);
         Map<String, Object> given = new HashMap<>(settings);
         given.putAll(Map.of("kind", "start", "protocol", 1, "types", List.copyOf(chosen.keySet())));
+        given.put("inboxes", inboxes.names());
         if (drains) given.putAll(Map.of("drain", true, "concurrency", 1));
         List<String> words = drains ? Stream.concat(arguments.stream(), Stream.of("--drain")).toList() : arguments;
         return new Handlers.Setup(command(program, unpackFolder, words), () -> startMessage(given),

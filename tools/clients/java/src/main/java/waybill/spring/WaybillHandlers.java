@@ -118,15 +118,14 @@ public final class WaybillHandlers implements SmartLifecycle {
     /** Checks all methods before any relay starts. */
     private Map<String, HandlersBuilder> builders() {
         Map<String, HandlersBuilder> builders = new TreeMap<>();
-        InboxRules inboxes = new InboxRules();
         for (HandlerMethod method : HandlerMethod.findAll(beans)) {
             EventHandler handler = method.handler();
             HandlersBuilder builder = builders.computeIfAbsent(method.table(),
                     table -> properties.builder(beans.getBeanProvider(DataSource.class))
                             .table(OUTBOX.equals(table) ? null : table).logger(SpringLogger.INSTANCE));
             for (String type : method.types()) {
-                if (!method.inbox().isEmpty()) inboxes.claim(method.inbox(), method.table(), type);
-                builder.handle(type, handler);
+                builder.handle(type, method.inbox().isEmpty() ? handler
+                        : new InboxRules.Named(method.inbox(), handler));
             }
         }
         return builders;

@@ -232,9 +232,6 @@ class SpringHandlersTest {
         }, "inbox name 'types'", new Object() {
             @WaybillHandler(value = {"A", "B"}, inbox = "types") void one() { }
             @WaybillHandler(value = "B", inbox = "types") void two() { }
-        }, "inbox name 'tables'", new Object() {
-            @WaybillHandler(value = "A", inbox = "tables") void one() { }
-            @WaybillHandler(value = "B", inbox = "tables", table = "biz_message_event") void two() { }
         }, "does not run on H2", new Object() {
             @WaybillHandler("A") void on() { }
         }).forEach((wanted, bean) -> {
