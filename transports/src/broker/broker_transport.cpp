@@ -207,7 +207,10 @@ class BrokerTransport final : public ITransport, private ISender {
     }
     receipt_poll_wait_ = kInitialReceiptPollWait;
     pending.is_sent = awaiting_late_receipt_.empty();
-    if (pending.is_sent) connector_.client()->send(tag, pending.message);
+    if (!pending.is_sent) return pending;
+    connector_.client()->send(tag, pending.message);
+    // The next message then gets the same memory, while that is still in the processor's cache.
+    if (connector_.client()->has_copied_headers()) pending.message.headers = decltype(Message::headers){};
     return pending;
   }
 

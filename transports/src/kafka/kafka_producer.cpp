@@ -144,6 +144,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     if (stopped) throw_if_fatally_failed();
   }
 
+  [[nodiscard]] bool has_copied_headers() const override { return last_accepted_tag_.has_value(); }
+
   [[nodiscard]] std::string trouble() const override {
     return last_connection_error_.empty() ? "a partition has no leader or too few replicas in sync, or the broker hangs"
                                           : last_connection_error_;

@@ -132,6 +132,7 @@ class NatsProducer final : public IProducer {
     }
   }
 
+  [[nodiscard]] bool has_copied_headers() const override { return true; }
   [[nodiscard]] detail::SendQueue send_queue() const override { return detail::SendQueue{}.add(socket_.descriptor()); }
   [[nodiscard]] std::string trouble() const override { return "no stream answers"; }
 

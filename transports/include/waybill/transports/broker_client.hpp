@@ -88,6 +88,8 @@ class IProducer {
   /// sent before its receipt, because the broker will store none of them unless it has stored all before it. By
   /// default they wait, since a broker that refuses one message may well take the next.
   [[nodiscard]] virtual bool keeps_order_behind(const Message& /*sent*/) const { return false; }
+  /// Asked right after send(). Returns true if the client no longer reads that message's headers, so they may be freed.
+  [[nodiscard]] virtual bool has_copied_headers() const { return false; }
   /// During a hold the connection stays, nothing more is sent, and what is in flight is not sent again. So a hold must
   /// end by itself if the broker dies.
   [[nodiscard]] virtual Hold hold() const { return Hold::none; }
