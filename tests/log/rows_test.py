@@ -4,6 +4,8 @@ one if it is asked to."""
 import json
 import time
 import unittest
+from datetime import datetime
+from unittest import mock
 
 from case import FILE, KIND, MEMORY, Case, new_server, only_on
 from testkit import postgres_program
@@ -83,6 +85,20 @@ class Rows(Case):
         for events in followed:
             self.assert_same(events, polled)
         self.assertIn("its row was cancelled", self.waybill("show", "--store", FILE, "deleted").stdout)
+
+    def test_a_delay_gives_the_due_time_of_a_row_that_has_none_yet(self):
+        self.sql("ALTER TABLE jobs ADD made bigint")
+        mapping = MAPPING.replace('deleted = "gone"}', 'create_time = "made"}\npaths = {delay = "$.wait"}')
+        made = int(time.time()) - 600
+        with mock.patch(f"{__name__}.MAPPING", mapping):
+            self.take_in()
+            for number, wait in {"later": "00:20:00", "days": "2.03:04:05.6", "none": "soon"}.items():
+                self.sql("INSERT INTO jobs (number, body, made) VALUES (%s, %s, %s)",
+                         number, json.dumps({"wait": wait}), made)
+            self.take_in()
+        events = map(json.loads, self.waybill("list", "--store", FILE, "--json").stdout.splitlines())
+        self.assertEqual({one["event_no"]: datetime.fromisoformat(one["next_retry_time"]).timestamp() - made
+                          for one in events if one["next_retry_time"]}, {"later": 1200, "days": 183_845})
 
     def partition_jobs(self):
         """Each ten keys have a partition."""

@@ -166,6 +166,19 @@ class Products(ShopCase):
         self.check_events(shop, shop.drain(), [1])
         self.assertEqual(shop.rows(shop.names("StatusName")), [("Delayed",), ("Succeeded",)])
 
+    def test_a_delayed_message_waits_before_cap_has_set_its_time(self):
+        shop, added = self.shop(products.Cap), datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=10)
+        delays = {"00:20:00": 1200, "2.03:04:05.6000000": 183_845, "99999.00:00:00": 99999 * 86400,
+                  "00:05:00": None, "soon": None, "99:99:99": None, "99999999999999.00:00:00": None}
+        for n, delay in enumerate(delays):
+            shop.write([n], Added=plain(added + timedelta(hours=8)),
+                       Content=json.dumps({"Headers": {"cap-delaytime": delay}, "Value": n}))
+        shop.waybill("init")
+        self.assertEqual([event["data"] for event in shop.drain()], [3, 4, 5, 6])
+        pending = map(json.loads, shop.waybill("list", "--status", "pending", "--json").splitlines())
+        self.assertEqual(sorted(datetime.fromisoformat(event["next_retry_time"]) for event in pending),
+                         [added + timedelta(seconds=delay) for delay in delays.values() if delay])
+
     def test_cap_deletes_no_message_that_is_dead(self):
         """Its collector takes what is Succeeded or Failed and has an ExpiresAt that has passed."""
         shop = self.shop(products.Cap)

@@ -17,6 +17,9 @@ namespace waybill::backends {
 
 class TimeColumnSql;
 
+/// A regular expression for the start of a delay, as a literal. It avoids `?` and braces, which mark placeholders.
+inline constexpr const char* kDelayPatternSql = "'^([0-9]+[.]|)([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]'";
+
 /// Generates the SQL fragments that differ between SQLite, MySQL and PostgreSQL. It is immutable, with one instance for
 /// each database. No method has a default, so that a new database must decide every point.
 ///
@@ -115,6 +118,8 @@ class Dialect {
   [[nodiscard]] virtual std::unique_ptr<const TimeColumnSql> make_time_column_sql(Statements& statements,
                                                                                   const TableModel& model,
                                                                                   const TableFacts& facts) const = 0;
+  /// Returns `time` plus a text of the form of detail::kDelayField with up to 99,999 days, or NULL for another text.
+  [[nodiscard]] virtual std::string time_after_delay_sql(const std::string& time, const std::string& text) const = 0;
   /// Moves a due time into the range in which claims look.
   [[nodiscard]] virtual std::string clamped_due_time_sql(const std::string& due) const = 0;
 

@@ -246,7 +246,7 @@ std::string LogTable::prepare_select_sql(std::span<const SortTerm> more) {
 
 bool LogTable::may_be_delayed(std::span<const Value> values) {
   const std::size_t place = fields_[field_named("next_retry_time")].column.value_or(kNoColumn);
-  return place != kNoColumn && values[place].has_value();
+  return (place != kNoColumn && values[place].has_value()) || fields_[field_named(detail::kDelayField)].column;
 }
 
 // The filter is SQL, so only the server can evaluate it. It reads few columns with few distinct values, such as a

@@ -21,7 +21,7 @@ namespace waybill::logs {
 using Value = std::optional<std::string_view>;
 
 /// LogTable::fields_ begins with these fields, so that their indexes are known at compile time.
-inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
+inline constexpr std::array<std::string_view, 20> kFieldNames{"event_no",
                                                               "aggregate_type",
                                                               "aggregate_id",
                                                               "event_type",
@@ -39,7 +39,8 @@ inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
                                                               "event_headers",
                                                               detail::kContentTypeField,
                                                               detail::kKeyTypeField,
-                                                              detail::kWhileDelayedField};
+                                                              detail::kWhileDelayedField,
+                                                              detail::kDelayField};
 
 /// A row as an event, together with what the reader needs to know about the row itself.
 struct MappedRow {

@@ -59,7 +59,7 @@ class LogTable::RowMapper {
     mapped_row_.is_numbered_by_key = event_.event_no.empty() || table_.has_integer_event_no_;
     if (event_.event_no.empty()) event_.event_no = event_no_from_key(generation);
     is_event_no_complete_ = true;
-    mapped_row_.due_at = event_.next_retry_time = time(field("next_retry_time"));
+    mapped_row_.due_at = event_.next_retry_time = due_time();
     fill(field("aggregate_type"), event_.aggregate_type);
     // This makes a delayed event an aggregate of its own, so that later events do not wait for it.
     if (mapped_row_.due_at && field("while_delayed").constant == "pass") event_.aggregate_type += "@" + event_.event_no;
@@ -233,6 +233,13 @@ class LogTable::RowMapper {
                         table_.columns_[*from.column].type.starts_with(table_.server_traits_.utc_type_prefix);
     was_last_time_zoneless_ = read->is_local && !is_utc;
     return storable_time(was_last_time_zoneless_ ? table_.to_utc(read->time) : read->time);
+  }
+
+  std::optional<Timestamp> due_time() {
+    if (const std::optional<Timestamp> due = time(field("next_retry_time"))) return due;
+    const std::optional<Duration> delay = parse_delay(text(field("delay")).value_or(""));
+    const std::optional<Timestamp> created = delay ? time(field("create_time")) : std::nullopt;
+    return created ? storable_time(*created + *delay) : std::nullopt;
   }
 
   /// The default content type applies only to binary payloads, so for a text payload this avoids copying it.

@@ -53,4 +53,14 @@ inline constexpr Timestamp kLastEventTime = std::chrono::sys_days{std::chrono::y
   return time ? std::optional(ParsedColumnTime{*time, offset.empty()}) : std::nullopt;
 }
 
+/// Reads the field `delay`, as Dialect::time_after_delay_sql() does.
+[[nodiscard]] inline std::optional<Duration> parse_delay(std::string_view text) {
+  const std::size_t colon = text.find(':');
+  if (colon < 2 || colon > 8) return std::nullopt;
+  const std::optional<int> days = colon == 2 ? 0 : detail::parse_number<int>(text.substr(0, colon - 3));
+  const std::optional<Timestamp> rest = parse_time("1970-01-01T" + std::string(text.substr(colon - 2, 8)) + "Z");
+  if (!days || *days < 0 || !rest) return std::nullopt;
+  return std::chrono::days{*days} + rest->time_since_epoch();
+}
+
 }  // namespace waybill::logs

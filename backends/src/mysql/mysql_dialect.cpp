@@ -307,6 +307,12 @@ class MysqlDialect final : public backends::Dialect {
       backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts) const override {
     return std::make_unique<MysqlTimeColumnSql>(statements, model, facts);
   }
+  std::string time_after_delay_sql(const std::string& time, const std::string& text) const override {
+    const std::string colon = "LOCATE(':', " + text + ")";
+    return "CASE WHEN " + text + " REGEXP " + backends::kDelayPatternSql + " AND " + colon + " < 10 THEN " + time +
+           " + INTERVAL (86400 * CONCAT('0', LEFT(" + text + ", " + colon + " - 4)) + TIME_TO_SEC(SUBSTR(" + text +
+           ", " + colon + " - 2, 8))) SECOND END";
+  }
   std::string clamped_due_time_sql(const std::string& due) const override { return due; }
 
   // Cuts the text to the column's length, and replaces the characters that its character set may lack with `?`. Such a

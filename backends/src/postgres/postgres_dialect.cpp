@@ -248,6 +248,11 @@ class PostgresDialect final : public backends::Dialect {
                                                                       const TableFacts& facts) const override {
     return std::make_unique<PostgresTimeColumnSql>(statements, model, facts);
   }
+  std::string time_after_delay_sql(const std::string& time, const std::string& text) const override {
+    const std::string colon = "strpos(" + text + ", ':')";
+    return "CASE WHEN " + text + " ~ " + backends::kDelayPatternSql + " AND " + colon + " < 10 THEN " + time +
+           " + CAST(replace(left(" + text + ", " + colon + " + 5), '.', ' days ') AS interval) END";
+  }
   std::string clamped_due_time_sql(const std::string& due) const override { return due; }
 
   std::string fit_text_to_column_sql(const Column& column, const std::string& value) const override {

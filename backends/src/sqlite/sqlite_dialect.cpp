@@ -165,6 +165,13 @@ class SqliteDialect final : public backends::Dialect {
       backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts) const override {
     return std::make_unique<SqliteTimeColumnSql>(statements, model, facts);
   }
+  // Arithmetic reads the digits at the start of a text, and 0 if there are none.
+  std::string time_after_delay_sql(const std::string& time, const std::string& text) const override {
+    const std::string colon = "instr(" + text + ", ':')";
+    return "CASE WHEN " + text + " GLOB '[0-9]*:[0-5][0-9]:[0-5][0-9]*' AND " + colon + " < 10 THEN " + time +
+           " + 1000000 * (86400 * substr(" + text + ", 1, max(" + colon +
+           " - 4, 0)) + strftime('%s', '1970-01-01 ' || " + "substr(" + text + ", " + colon + " - 2, 8))) END";
+  }
   // Claims look from 1970 on.
   std::string clamped_due_time_sql(const std::string& due) const override { return "max(" + due + ", 1)"; }
 

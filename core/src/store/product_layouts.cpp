@@ -62,14 +62,17 @@ std::vector<TableModel> modulith_layouts() {
 /// DotNetCore.CAP writes the application's local time. ExpiresAt is when a delayed message is due, and also when CAP
 /// deletes a row that is Succeeded or Failed. A row that waits for a retry is Scheduled and a dead one has no due time,
 /// so CAP deletes nothing that is still owed. Its Kafka transport takes the key from a header, or else the Id.
+/// CAP sets a delayed message's ExpiresAt only after the commit, so until then a header has to say when that is due.
 std::vector<TableModel> cap_layouts() {
   TableModel model;
   model.table = "cap.published";
   model.columns = {{"event_no", "Id"},           {"event_type", "Name"},           {"topic", "Name"},
                    {"event_payload", "Content"}, {"event_headers", "Content"},     {"publish_status", "StatusName"},
                    {"retry_count", "Retries"},   {"next_retry_time", "ExpiresAt"}, {"create_time", "Added"}};
-  model.paths = {
-      {"event_payload", "$.Value"}, {"event_headers", "$.Headers"}, {"aggregate_id", "$.Headers.cap-kafka-key"}};
+  model.paths = {{"event_payload", "$.Value"},
+                 {"event_headers", "$.Headers"},
+                 {"aggregate_id", "$.Headers.cap-kafka-key"},
+                 {"delay", "$.Headers.cap-delaytime"}};
   model.constants = {{"while_delayed", "pass"}};  // Later events of the aggregate overtake a delayed one.
   // The lists are for pending, in progress, retrying, succeeded, dead and cancelled. `true` says that they are texts.
   model.status = {{"Scheduled", "Delayed", "Queued"}, {}, {}, {"Succeeded"}, {"Failed"}, {}, true};

@@ -196,7 +196,7 @@ void require_status_values(const std::string& where, const StatusValues& status)
 }
 
 void require_paths(const std::string& where, const TableModel& model) {
-  constexpr std::array<std::string_view, 4> kOthers{"event_no", "next_retry_time", "create_time",
+  constexpr std::array<std::string_view, 5> kOthers{"event_no", "next_retry_time", "create_time", detail::kDelayField,
                                                     detail::kContentTypeField};
   for (const auto& [name, path] : model.paths) {
     require_known(where, name);
@@ -253,7 +253,8 @@ bool overrides_filter(const std::string& filter, const std::string& of_layout) {
 const std::vector<std::string>& detail::model_fields() {
   static const auto& names = *new auto([] {
     std::vector<std::string> all = model_columns();
-    for (const std::string_view name : {kContentTypeField, kKeyTypeField, kWhileDelayedField}) all.emplace_back(name);
+    for (const std::string_view name : {kContentTypeField, kKeyTypeField, kWhileDelayedField, kDelayField})
+      all.emplace_back(name);
     all.push_back(std::string(kHeaderField) + "NAME");
     return all;
   }());

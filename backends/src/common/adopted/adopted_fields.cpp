@@ -55,12 +55,22 @@ std::string AdoptedTable::mapped_constant(std::string_view name) const {
   return found == model_.constants.end() ? std::string{} : found->second;
 }
 
-// Returns SQL for a time that lies within JSON. A due time there counts only while the row is pending: Waybill never
-// rewrites the JSON, and a failed row that still had a due time would seem to wait for a retry.
-std::string AdoptedTable::json_time_sql(std::string_view name) const {
-  std::string time = times_->parse_text_sql(column_value_sql(*source_column_of(name)));
-  if (name != "next_retry_time") return time;
-  return "CASE WHEN " + status_in_condition({&model_.status.pending}) + " THEN " + time + " END";
+// A due time that lies within JSON, or follows from a delay, counts only while the row is pending: Waybill rewrites
+// neither, and a failed row that still had a due time would seem to wait for a retry.
+std::string AdoptedTable::time_field_sql(std::string_view name) const {
+  const bool is_due_time = name == "next_retry_time";
+  const auto while_pending = [&](const std::string& time) {
+    return is_due_time ? "CASE WHEN " + status_in_condition({&model_.status.pending}) + " THEN " + time + " END" : time;
+  };
+  const Column* theirs = source_column_of(name);
+  std::string time(dialect_->traits().null_time_sql);
+  if (theirs != nullptr)
+    time = json_path_fields_.contains(name) ? while_pending(times_->parse_text_sql(column_value_sql(*theirs)))
+                                            : times_->read_sql(name);
+  const Column* delay = is_due_time ? source_column_of(detail::kDelayField) : nullptr;
+  if (delay == nullptr) return time;
+  return "COALESCE(" + time + ", " +
+         while_pending(dialect_->time_after_delay_sql(time_field_sql("create_time"), dialect_->as_text(*delay))) + ")";
 }
 
 std::string AdoptedTable::content_type_item_sql() const {

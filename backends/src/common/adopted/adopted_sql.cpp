@@ -116,8 +116,7 @@ std::string AdoptedTable::source_field_sql(std::string_view name) const {
     return value.empty() ? dialect_->text_of("NULL") : value;
   }
   const Column* theirs = source_column_of(name);
-  if (theirs != nullptr && is_time_field(name))
-    return json_path_fields_.contains(name) ? json_time_sql(name) : times_->read_sql(name);
+  if (is_time_field(name)) return time_field_sql(name);
   const auto constant = model_.constants.find(std::string(name));
   if (is_integer_field(name)) {
     const std::string fallback = constant != model_.constants.end() ? constant->second
@@ -141,7 +140,7 @@ std::string AdoptedTable::source_field_sql(std::string_view name) const {
   if (theirs != nullptr) return dialect_->as_text(*theirs);
   if (name == "publish_channel") return "'MQ'";
   if (name == "aggregate_type" || name == "event_type" || name == "event_source") return table_name_literal_sql("");
-  return is_time_field(name) ? std::string(dialect_->traits().null_time_sql) : dialect_->text_of("NULL");
+  return dialect_->text_of("NULL");
 }
 
 std::string AdoptedTable::effective_status_sql() const {

@@ -152,7 +152,7 @@ class AdoptedTable {
   [[nodiscard]] const Column* source_column_of(std::string_view name) const;
   /// Returns the model's constant as plain text, or nothing.
   [[nodiscard]] std::string mapped_constant(std::string_view name) const;
-  [[nodiscard]] std::string json_time_sql(std::string_view name) const;
+  [[nodiscard]] std::string time_field_sql(std::string_view name) const;
   [[nodiscard]] std::string content_type_item_sql() const;
   [[nodiscard]] std::string header_items_sql() const;
   /// Returns SQL for the payload or the headers, as raw_value.hpp describes it, or nothing if there are no headers.

@@ -21,6 +21,9 @@ inline constexpr std::string_view kKeyTypeField = "key_type";
 inline constexpr std::string_view kKeyTypeHeader = "waybill:keytype";
 /// A constant: `hold`, or `pass` if later events of its aggregate go before an event that was written with a due time.
 inline constexpr std::string_view kWhileDelayedField = "while_delayed";
+/// A text `[DAYS.]HH:MM:SS`, as .NET writes a TimeSpan. A pending row that has no due time is due so long after its
+/// create_time. A fraction of a second is ignored, and any other text means no delay.
+inline constexpr std::string_view kDelayField = "delay";
 
 /// The one layout whose table has no prescribed definition, and may or may not have a create_time.
 inline constexpr std::string_view kDomainEventLayout = "domain_event_outbox";
