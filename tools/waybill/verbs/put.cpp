@@ -63,7 +63,7 @@ Examples:
 /// Events of one transaction are held in memory together: no more than this, whatever --batch says.
 constexpr std::size_t kMaxBatchBytes = 8U << 20;
 /// So much of a file is parsed while the events before it are written.
-constexpr std::size_t kReadAheadBytes = 256U << 10;
+constexpr std::size_t kReadAheadBytes = 512U << 10;
 constexpr auto kProgressInterval = std::chrono::milliseconds{200};
 
 struct PutOptions {
@@ -198,9 +198,10 @@ void PutJob::process_input_item(input::Item& item) {
 
 void PutJob::read_all() {
   reader_ = input_.events(read_options());
+  const bool reads_ahead = !reader_->is_live() && !repository_->store_traits().spares_flash;  // A device spares memory.
   // The function prepares each item, possibly on the reading thread. It leaves either a refusal, or in `checked` an
   // event that is valid within the store's limits.
-  input::ReadAhead items(*reader_, reader_->is_live() ? 0 : kReadAheadBytes, [this](input::Item& item) {
+  input::ReadAhead items(*reader_, reads_ahead ? kReadAheadBytes : 0, [this](input::Item& item) {
     if (item.is_cloudevent) mark_received(item.event, "");
     if (!item.refusal.empty()) return;
     try {
