@@ -5,6 +5,7 @@
 #include <set>
 
 #include "admin/holdups.hpp"
+#include "store/queries.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/wait.hpp"
