@@ -71,7 +71,7 @@ class SubscriptionHistory {
       (void)subscriptions_.resume(name, "test");
       one.definition.paused.reset();
     }
-    for (int rounds = 0; has_free_delivery(clock_->now() + 1000h); ++rounds) {
+    for (int rounds = 0; free_delivery(clock_->now() + 1000h); ++rounds) {
       check(rounds < 30, "a delivery is never made");
       wait(2min);
       relays_[0]->look_everywhere();
@@ -291,11 +291,13 @@ class SubscriptionHistory {
     relays_[0]->look_everywhere();
     subscribers_.drain(*relays_[0]);
     check(wrong_.empty(), wrong_);
-    check(!has_free_delivery(clock_->now()), "a delivery waits for nothing");
+    const std::optional<std::string> left = free_delivery(clock_->now());
+    check(!left, left.value_or("") + " waits for nothing");
   }
 
-  /// Returns why the delivery may not be sent now, or nullptr if it may.
-  const char* obstacle(const PlainSubscription& one, Id id, Timestamp now) const {
+  /// Returns why the delivery may not be sent now, or nullptr if it may. With `must_go` it also returns what excuses a
+  /// wait: a delivery that the filter has ceased to match keeps its place until its turn comes.
+  const char* obstacle(const PlainSubscription& one, Id id, Timestamp now, bool must_go = false) const {
     if (!one.deliveries.contains(id) || one.deliveries.at(id).state != State::owed) return "is not owed";
     if (one.definition.paused) return "is paused";
     const Event& event = events_.at(id);
@@ -303,18 +305,19 @@ class SubscriptionHistory {
     if (event.publish_status == Status::pending && !is_due(event, now)) return "is not due";
     for (const auto& [earlier, delivery] : one.deliveries) {
       if (earlier >= id || one.definition.order == Ordering::none) break;
-      const bool blocks = (delivery.state == State::owed && one.wants(events_.at(earlier))) ||
+      const bool counts = one.wants(events_.at(earlier)) || (must_go && !is_due(events_.at(earlier), now));
+      const bool blocks = (delivery.state == State::owed && counts) ||
                           (delivery.state == State::dead && one.definition.dead_head == DeadHead::block);
       if (blocks && same_aggregate(events_.at(earlier), event) && holds_aggregate(events_.at(earlier), now))
         return "overtakes an earlier one";
     }
     return nullptr;
   }
-  [[nodiscard]] bool has_free_delivery(Timestamp time) const {
+  [[nodiscard]] std::optional<std::string> free_delivery(Timestamp time) const {
     for (const auto& [name, one] : plain_)
       for (const auto& [id, delivery] : one.deliveries)
-        if (obstacle(one, id, time) == nullptr) return true;
-    return false;
+        if (obstacle(one, id, time, true) == nullptr) return "event " + std::to_string(id) + " for " + name;
+    return std::nullopt;
   }
 
   // The relay would take an exception for a failure of the transport, so what is wrong is only noted here.
