@@ -42,7 +42,8 @@ class Refused(Exception):
 class Sqlite:
     name = "SQLite"
     names = {"day": f"(create_time / {DAY})", "stat_day": "(strftime('%s', stat_date) / 86400)",
-             "date": "date(?1 * 86400, 'unixepoch')", "until": "date(?2 * 86400, 'unixepoch')", "horizon": "?1"}
+             "date": "date(?1 * 86400, 'unixepoch')", "until": "date(?2 * 86400, 'unixepoch')", "horizon": "?1",
+             "finished_before": "update_time < ?1"}  # tests/times has the other units.
 
     def __init__(self, path):
         self.connection = connect(f"sqlite:{path}", cached_statements=2000)

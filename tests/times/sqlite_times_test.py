@@ -111,6 +111,18 @@ class OwnTables(InFile):
         self.assertEqual({no for no, in self.sql("SELECT event_no FROM biz_outbox_event")} - {"nanos 9"},
                          {f"{unit} 1" for unit in UNITS})
 
+    def test_recent_rows_in_seconds_do_not_hide_an_old_one_in_the_archive_from_a_purge(self):
+        now = int(time.time())
+        self.sql("WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) "
+                 "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, "
+                 "event_source, publish_channel, event_payload, publish_status, update_time) "
+                 "SELECT 'E' || i, 'ORDER', '1', 'PAID', 'shop', 'MQ', '{}', 4, iif(i = 0, ?, ?) FROM n",
+                 (now - 9 * 86400) * 10**6, now - 2 * 86400)
+        self.ok("archive", "--older-than", "1d")
+        self.ok("purge", "--older-than", "7d")
+        self.assertEqual(list(self.sql("SELECT count(*), sum(event_no = 'E0') FROM biz_outbox_event_archive")),
+                         [(3000, 0)])
+
     def test_times_written_by_an_unset_clock_are_not_rescaled_to_another_unit(self):
         soon = int(time.time()) + 1800  # As microseconds it is half an hour after the boot.
         self.insert("scheduled", create_time=5_000_000, update_time=5_000_000, next_retry_time=soon)

@@ -75,7 +75,7 @@ DELETE FROM {table} WHERE id BETWEEN ?1 AND ?2
 -- name: old_archived
 -- ?1 before, ?2 limit.
 SELECT id, length(event_payload) FROM biz_outbox_event_archive INDEXED BY idx_archive_update_time
-WHERE update_time < ?1{unowed} ORDER BY update_time, id LIMIT ?2
+WHERE {finished_before}{unowed} ORDER BY update_time, id LIMIT ?2
 
 -- name: purge_archived
 -- ?1 id.
