@@ -13,7 +13,8 @@ waybill.configure_sqlite(db)
 
 class Billing(BaseHTTPRequestHandler):
     # A relay records the text of a refusal, but no HTML page.
-    error_content_type, error_message_format = "text/plain", "%(message)s"
+    error_content_type = "text/plain"
+    error_message_format = "%(message)s"
 
     def do_POST(self) -> None:
         try:
@@ -26,9 +27,6 @@ class Billing(BaseHTTPRequestHandler):
                     db.execute("INSERT INTO received VALUES (?, ?, ?)", (event.no, event.type, event.body))
         self.send_response(204)
         self.end_headers()
-
-    def log_message(self, format: str, *args: object) -> None:
-        """Leaves the log of requests to the relay."""
 
 
 server = HTTPServer(("127.0.0.1", 0), Billing)
