@@ -46,20 +46,19 @@ class Ci(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return [call.strip() for call in re.findall("^called: (.*)", done.stdout, re.MULTILINE)]
 
-    def test_any_three_consecutive_commits_together_run_all_ci_groups(self):
+    def test_each_turn_runs_one_group_and_none_is_skipped(self):
         chance = random.Random(1)
-        everything = set(self.calls("--all"))
+        groups = [self.calls("quick", "lint", group) for group in self.call(".ci/run", "--list").stdout.split()[2:]]
         runs = []
-        for _ in range(8):
+        for _ in range(len(groups) + 2):
             begun = self.now = self.now + chance.choice([3, 4, 24, 72]) * HOUR
             for delay in [0, *sorted(chance.sample(range(3 * HOUR), chance.randrange(6)))]:
                 self.now = begun + delay
                 self.commit()
             runs.append(self.calls())
             self.assertEqual(runs[-1][:3], ["tools/test", "tools/lint", "tools/site"])
-            self.assertLess(set(runs[-1]), everything)
-        for first, second, third in zip(runs, runs[1:], runs[2:], strict=False):
-            self.assertEqual({*first, *second, *third}, everything)
+        self.assertCountEqual(runs[:-2], groups)
+        self.assertEqual(runs[-2:], runs[:2])
 
     def test_each_test_of_the_build_is_in_one_group(self):
         subjects = [subject for call in self.calls("--all") if call.startswith("tools/test --slow ")
