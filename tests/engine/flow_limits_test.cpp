@@ -17,6 +17,10 @@ class Limited : public Flowing {
   }
 };
 
+TEST_CASE_METHOD(Limited, "the first request under a new rate limit keeps its distance from the burst") {
+  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time(0) - now) == 5ms);  // 10 ms less the slack
+}
+
 TEST_CASE_METHOD(Limited, "a rate is cut once for each round trip with a delivery, and successes raise it again") {
   send_new(1, overload(), 0s);
   CHECK(rate() == 100);

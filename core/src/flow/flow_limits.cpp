@@ -70,6 +70,8 @@ void AdaptiveRate::note_refused_first_try(const DeliveryStart& tried, SequencedT
     peak_ = 0;
     limit_ = std::max(kMinRatePerSecond, deliveries.in_last_second(now.time));
     last_cut_ = now;
+    // A request right behind the burst would be refused at any rate, and would cut one that was never tried.
+    note_start(now.time);
   }
   if (limit_ == kNoLimit) return;
   if (limit_ >= max_sender_rate(tried, deliveries) ||
