@@ -102,7 +102,7 @@ TEST_CASE_METHOD(BareWindow, "a sender waits for answers only until the rate let
   overloaded.in_doubt = overloaded.never_counts = overloaded.overloaded = true;
   for (int count = 0; count < 20; ++count) send("a", Outcome::delivered());
   for (int count = 0; count < 13; ++count) send("b", overloaded);  // A third of the last tries.
-  now += 200ms;
+  now += 200ms;                                                    // The first request under the new limit waits too.
   add({"c", "d"});
   REQUIRE(window.begin_next() != nullptr);
   REQUIRE(window.begin_next() == nullptr);

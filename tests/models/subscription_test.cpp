@@ -295,8 +295,9 @@ class SubscriptionHistory {
     check(!left, left.value_or("") + " waits for nothing");
   }
 
-  /// Returns why the delivery may not be sent now, or nullptr if it may. With `must_go` it also returns what excuses a
-  /// wait: a delivery that the filter has ceased to match keeps its place until its turn comes.
+  /// Returns why the delivery may not be sent now, or nullptr if it may. With `must_go` it returns why the delivery
+  /// need not be sent yet. That has one more reason: an earlier delivery that the filter has ceased to match is
+  /// cancelled only once it is due, and holds its aggregate until then.
   const char* obstacle(const PlainSubscription& one, Id id, Timestamp now, bool must_go = false) const {
     if (!one.deliveries.contains(id) || one.deliveries.at(id).state != State::owed) return "is not owed";
     if (one.definition.paused) return "is paused";

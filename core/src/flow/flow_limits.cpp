@@ -70,7 +70,8 @@ void AdaptiveRate::note_refused_first_try(const DeliveryStart& tried, SequencedT
     peak_ = 0;
     limit_ = std::max(kMinRatePerSecond, deliveries.in_last_second(now.time));
     last_cut_ = now;
-    // A request right behind the burst would be refused at any rate, and would cut one that was never tried.
+    // Make the next request wait as well. Sent right after the burst it would be refused, and so cut the new limit
+    // before that has been tried.
     note_start(now.time);
   }
   if (limit_ == kNoLimit) return;
