@@ -54,9 +54,10 @@ if(WAYBILL_WITH_SQLITE)
 endif()
 
 if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
-  waybill_sources_in(waybill_backends src/remote remote_candidates remote_claim remote_clock remote_connection
-    remote_delivery remote_dump remote_list remote_locks remote_order remote_queries remote_rights remote_rollup
-    remote_sessions remote_store remote_table remote_upkeep remote_watch remote_write_once remote_writer)
+  waybill_sources_in(waybill_backends src/remote aggregate_locks remote_candidates remote_claim remote_clock
+    remote_connection remote_delivery remote_dump remote_list remote_locks remote_order remote_queries
+    remote_rights remote_rollup remote_sessions remote_store remote_table remote_upkeep remote_watch remote_write_once
+    remote_writer)
 endif()
 
 if(WAYBILL_WITH_MYSQL)

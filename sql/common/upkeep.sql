@@ -20,7 +20,8 @@ WHERE id = ?
 
 -- name: change_scheduled
 -- ? status, ? due time, ? reason, ? now, ? id: see common/upkeep/scheduled_changes.hpp.
-UPDATE biz_outbox_event SET publish_status = ?, next_retry_time = ?, fail_reason = ?, update_time = ? WHERE id = ?
+{past_snapshot}UPDATE biz_outbox_event SET publish_status = ?, next_retry_time = ?, fail_reason = ?, update_time = ?
+WHERE id = ?
 
 -- name: finish_times
 -- ? limit. Here and below, {unowed} has only the bounds of the keys: see common/upkeep/removal_scope.hpp.

@@ -39,24 +39,63 @@ TEST_CASE_METHOD(OnSharedServers, "a cancel that waits for the row beyond the du
   check_cancel_that_waits_too_long(program, holder, *open());
 }
 
-TEST_CASE_METHOD(OnSharedServers, "a cancel sees past its snapshot, and holds up no other writer", "[outbox]") {
-  prepare_for_locks();
-  const auto store = open();
-  MysqlProgram program(database.options());
-  append_due_at(*store, "timeout 5", store->now() + 1h);
-  program.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
-  CHECK(program.outbox.cancel("timeout 5") == ChangeAnswer::done);
-  MysqlProgram other(database.options());
+/// Checks that a new transaction can append these events, each of its own aggregate, without a wait.
+void check_others_can_append(const MysqlOptions& options, const Numbers& numbers) {
+  MysqlProgram other(options);
   other.run("SET innodb_lock_wait_timeout = 1");
   other.run("BEGIN");
-  for (const char* number : {"timeout 4", "timeout 6"}) {
-    NewEvent event = make_event(number);
-    event.next_retry_time = store->now() + 1h;
-    CHECK(other.outbox.append(event).status == AppendStatus::inserted);
-  }
-  other.run("COMMIT");
-  CHECK(program.outbox.cancel("timeout 4") == ChangeAnswer::done);
+  for (const std::string& number : numbers) CHECK_NOTHROW(other.outbox.append(make_event(number)));
+  other.run("ROLLBACK");
+}
+
+TEST_CASE_METHOD(OnSharedServers, "a repeat, a cancel and an unknown number hold up no other writer", "[outbox]") {
+  prepare_for_locks();
+  const auto store = open();
+  append_due_at(*store, "n3", store->now() + 1h);
+  (void)store->append(std::array{make_event("n7")});
+  MysqlProgram program(database.options());
+  program.run("BEGIN");
+  CHECK(program.outbox.cancel("n3") == ChangeAnswer::done);
+  CHECK(program.outbox.cancel("n5") == ChangeAnswer::unknown);
+  CHECK(program.outbox.reschedule("n9", store->now() + 1h) == ChangeAnswer::unknown);
+  CHECK(program.outbox.append(make_event("n7")).status == AppendStatus::duplicate);
+  CHECK(program.outbox.append(std::array{make_event("n1"), make_event("n7")})[1].status == AppendStatus::duplicate);
+  check_others_can_append(database.options(), {"n0", "n2", "n4", "n6", "n8"});
   program.run("COMMIT");
+}
+
+TEST_CASE_METHOD(OnSharedServers, "a row that is newer than the snapshot fails no transaction", "[outbox]") {
+  const auto store = open();
+  append_due_at(*store, "timeout", store->now() + 1h);
+  MysqlProgram program(database.options());
+  program.run("/*M! SET innodb_snapshot_isolation = ON */ /*!80000 DO 0 */");
+  program.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
+  const std::string order = new_event({}, "", "").event_no;  // No earlier run has left a lock's row for it.
+  MysqlProgram other(database.options());
+  other.run("BEGIN");
+  (void)other.outbox.append(make_event("first", order));
+  CHECK(other.outbox.reschedule("timeout", store->now() + 2h) == ChangeAnswer::done);
+  other.run("COMMIT");
+  CHECK(program.outbox.append(make_event("second", order)).status == AppendStatus::inserted);
+  CHECK(program.outbox.append(make_event("first", order)).status == AppendStatus::duplicate);
+  CHECK(program.outbox.cancel("timeout") == ChangeAnswer::done);
+  program.run("COMMIT");
+}
+
+TEST_CASE_METHOD(OnPrivateServers, "the writer behind a rollback holds up no other aggregate", "[outbox]") {
+  MysqlProgram first(options);
+  MysqlProgram second(options);
+  first.run("BEGIN");
+  second.run("BEGIN");
+  (void)first.outbox.append(make_event("first", "17"));
+  auto waiting = std::async(std::launch::async, [&] { return second.outbox.append(make_event("second", "17")); });
+  const std::string waiters = "SELECT COUNT(*) FROM information_schema.processlist WHERE id = " +
+                              std::to_string(mysql_thread_id(second.handle())) + " AND info LIKE '%INTO waybill_lock%'";
+  CHECK(eventually([&] { return value(waiters) == "1"; }));
+  first.run("ROLLBACK");
+  CHECK(waiting.get().status == AppendStatus::inserted);
+  check_others_can_append(options, {"a", "b", "c", "d", "e", "f"});
+  second.run("COMMIT");
 }
 
 TEST_CASE_METHOD(OnSharedServers, "the events of an aggregate have the order of their commits", "[outbox]") {
@@ -72,22 +111,25 @@ TEST_CASE_METHOD(OnSharedServers, "the events of an aggregate have the order of 
   CHECK(writers_keep_commit_order(make_program, *open(), GENERATE(false, true)));
 }
 
-TEST_CASE_METHOD(OnSharedServers, "a purge deletes as many locks as events, but none that is held", "[outbox]") {
-  prepare_for_locks();
+TEST_CASE_METHOD(OnPrivateServers, "the table of locks outlives a purge, and is trimmed once it is large", "[outbox]") {
+  MysqlProgram program(options);
+  const std::string counting = "SELECT COUNT(*) FROM waybill_lock WHERE RIGHT(name, 8) ";
+  const auto locks = [&] { return std::stoi(value(counting + "<> UNHEX(REPEAT('0', 16))")); };
+  const auto fill = [&] {
+    (void)value(
+        "INSERT INTO waybill_lock WITH RECURSIVE step (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM step WHERE n < 64) "
+        "SELECT CONCAT(LEFT(name, 15), CHAR(n)) FROM waybill_lock, step WHERE RIGHT(name, 8) = UNHEX(REPEAT('0', 16))");
+  };
+  check_trimming_of_locks(program, *open(), locks, fill);
+  CHECK(value(counting + "= UNHEX(REPEAT('0', 16))") == "4096");
+}
+
+TEST_CASE_METHOD(OnPrivateServers, "init and maintenance bring back the spacers of the table of locks", "[outbox]") {
+  (void)value("DELETE FROM waybill_lock ORDER BY name LIMIT 100");
+  if (GENERATE(true, false)) options.mode = OpenMode::create;
   const auto store = open();
-  MysqlProgram program(database.options());
-  program.run("BEGIN");
-  (void)program.outbox.append(make_events("e", 5));
-  program.run("COMMIT");
-  finish_by_route(*store);
-  program.run("BEGIN");
-  (void)program.outbox.append(make_event("open", "id-e1"));
-  const auto locks = [&] { return database.value("SELECT COUNT(*) FROM waybill_lock"); };
-  CHECK(store->purge(store->now() + 1h, 2) == 2);
-  CHECK(locks() == "3");
-  CHECK(store->purge(store->now() + 1h, 10) == 3);
-  CHECK(locks() == "1");
-  program.run("COMMIT");
+  if (options.mode != OpenMode::create) CHECK(store->services().return_space(32) == 0);
+  CHECK(value("SELECT COUNT(*) FROM waybill_lock") == "4096");
 }
 
 TEST_CASE_METHOD(OnPrivateServers, "without the table of locks an append says what to do, and relays go on",

@@ -143,20 +143,6 @@ TEST_CASE("a binary log of statements is refused at the start, and found by doct
   }
 }
 
-TEST_CASE_METHOD(OnSharedServers,
-                 "a snapshot isolation conflict in the caller's transaction is handled like a deadlock", "[settings]") {
-  PlainClient program(database.options());
-  if (program.attempt("SET innodb_snapshot_isolation = ON") != 0) return;  // only MariaDB has it
-  MysqlOutbox outbox(program.handle());
-  program.run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
-  (void)append(*open(), make_event("e1"));
-  CHECK(is(error_of([&] { (void)outbox.append(make_event("e1")); }), ErrorCode::busy, {"innodb_snapshot_isolation"}));
-  CHECK(is(error_of([&] { (void)outbox.append(make_event("e2")); }), ErrorCode::invalid, {"rolled_back()"}));
-  outbox.rolled_back();
-  program.run("START TRANSACTION");
-  CHECK(outbox.append(make_event("e1")).status == AppendStatus::duplicate);
-}
-
 TEST_CASE_METHOD(OnSharedServers, "an UPDATE from a session in a western time zone does not get an event purged early",
                  "[settings]") {
   const auto store = open();

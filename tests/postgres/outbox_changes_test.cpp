@@ -12,13 +12,6 @@ struct PostgresProgram : PostgresClient {
   explicit PostgresProgram(const PostgresOptions& options, const PostgresOutbox::Options& own = {})
       : PostgresClient(options), outbox(handle(), own) {}
   PostgresOutbox outbox;
-
-  /// The trigger that wakes relays takes a shared one.
-  [[nodiscard]] std::string locks() {
-    return value(
-        "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND mode = 'ExclusiveLock' AND pid = "
-        "pg_backend_pid()");
-  }
 };
 
 TEST_CASE_METHOD(PostgresDatabase, "a cancel or reschedule is done, too late or unknown", "[outbox]") {
@@ -59,19 +52,24 @@ TEST_CASE_METHOD(PostgresDatabase, "the library and waybill_append take the same
   CHECK(declining.outbox.append(make_event("third", "lock \"ä\"")).status == AppendStatus::inserted);
 }
 
-TEST_CASE_METHOD(PostgresDatabase, "a transaction takes no more than its share of the server's locks", "[outbox]") {
+TEST_CASE_METHOD(PostgresDatabase, "a transaction locks any number of aggregates, and no others", "[outbox]") {
   PostgresProgram program(options());
-  const int share = std::stoi(value("SHOW max_locks_per_transaction"));
   program.run("BEGIN");
-  for (int number = 0; number < 2 * share; ++number)
-    (void)program.outbox.append(make_event("same" + std::to_string(number), "share"));
-  CHECK(program.locks() == "1");
-  (void)program.outbox.append(make_events("many", 20'000));
+  (void)program.outbox.append(make_events("many", 200));
   program.run("SELECT waybill_append('n' || n, 'ORDER', 'n' || n, 'PAID', '{}') FROM generate_series(1, 200) AS n");
-  CHECK(std::abs(std::stoi(program.locks()) - share) <= 1);  // A key may have fewer than 16 digits.
-  program.run("ROLLBACK; BEGIN");
-  (void)program.outbox.append(make_event("next", "share"));
-  CHECK(program.locks() == "1");
+  run("SET lock_timeout = 50");
+  for (const std::string order : {"id-many200", "n200"})
+    CHECK_THROWS_WITH(run("SELECT waybill_append('next', 'ORDER', '" + order + "', 'PAID', '{}')"),
+                      Catch::Contains("lock timeout"));
+  CHECK(value("SELECT waybill_append('next', 'ORDER', 'other', 'PAID', '{}')") == "inserted");
+  program.run("ROLLBACK");
+}
+
+TEST_CASE_METHOD(PostgresDatabase, "the table of locks outlives a purge, and is trimmed once it is large", "[outbox]") {
+  PostgresProgram program(options());
+  check_trimming_of_locks(
+      program, *open_postgres(options()), [&] { return std::stoi(value("SELECT count(*) FROM waybill_lock")); },
+      [&] { run("INSERT INTO waybill_lock SELECT n::bigint << 46 FROM generate_series(-131072, 131071) AS n"); });
 }
 
 }  // namespace

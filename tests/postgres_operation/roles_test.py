@@ -9,6 +9,7 @@ PRODUCER = """GRANT USAGE ON SCHEMA outbox TO {role};
 GRANT INSERT, SELECT (event_no) ON outbox.biz_outbox_event TO {role}"""
 APPEND = """GRANT USAGE ON SCHEMA outbox TO {role};
 GRANT SELECT ON outbox.biz_outbox_event_archive TO {role};
+GRANT SELECT, INSERT, UPDATE ON outbox.waybill_lock TO {role};
 GRANT SELECT, INSERT ON outbox.biz_outbox_event TO {role}"""
 PUT = """GRANT USAGE ON SCHEMA outbox TO {role};
 GRANT SELECT ON outbox.waybill_schema, outbox.waybill_note, outbox.biz_outbox_event_archive TO {role};
@@ -52,6 +53,16 @@ class Rights(Case):
                          [("inserted",)])
         self.events.put(self.store_with(PUT), range(10, 20))
         self.assertEqual(self.stats(self.owner)["by_status"]["pending"], 21)
+
+    def test_roles_go_on_working_when_init_adds_the_table_of_locks(self):
+        producer, relay, monitor = self.url_with(APPEND), self.store_with(RELAY), self.url_with(MONITOR)
+        sql(self.database, "DROP TABLE outbox.waybill_lock")
+        waybill("init", self.owner)
+        self.assertEqual(sql(producer, "SELECT outbox.waybill_append('E', 'ORDER', '1', 'PAID', '{}')"),
+                         [("inserted",)])
+        self.assertIn("has what delivery needs", waybill("doctor", relay).stdout)
+        self.assertEqual(sql(monitor, "SELECT has_table_privilege('outbox.waybill_lock', 'INSERT')::text"),
+                         [("false",)])
 
     def test_a_relay_and_a_monitor_work_with_only_their_own_grants(self):
         relay = self.store_with(RELAY)

@@ -83,7 +83,7 @@ struct MysqlDatabase::Impl {
          {"biz_outbox_event", "biz_outbox_event_archive", "biz_event_inbox", "biz_event_stat", "waybill_counter",
           "waybill_stat_day", "biz_message_event", "waybill_message_delivery", "biz_message_event_archive",
           "biz_message_stat", "waybill_message_stat_day", "waybill_subscription", "waybill_subscription_mark",
-          "waybill_subscription_queue", "waybill_subscription_held", "waybill_lock"})
+          "waybill_subscription_queue", "waybill_subscription_held"})
       client.value(std::string("DELETE FROM ") + table);
     client.value("DELETE FROM waybill_note WHERE name NOT LIKE 'table of %'");
   }

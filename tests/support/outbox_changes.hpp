@@ -9,6 +9,7 @@
 #include "support/patience.hpp"
 #include "support/store_calls.hpp"
 #include "support/subscribers.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/scheduled_change.hpp"
 
 namespace waybill::test {
@@ -114,6 +115,26 @@ void check_cancel_that_waits_too_long(Program& program, Program& holder, IEventR
   CHECK(eventually([&] { return store.now() > due; }));
   holder.run("ROLLBACK");
   CHECK(answer.get() == ChangeAnswer::too_late);
+  program.run("COMMIT");
+}
+
+/// `locks` counts the aggregates in waybill_lock, and `fill` adds 262,144, spread evenly.
+template <class Program, class Count, class Fill>
+void check_trimming_of_locks(Program& program, IEventRepository& store, Count locks, Fill fill) {
+  program.run("BEGIN");
+  (void)program.outbox.append(make_events("e", 5));
+  program.run("COMMIT");
+  finish_by_route(store);
+  CHECK(store.purge(store.now() + std::chrono::hours{1}, 4) == 4);
+  CHECK(store.services().return_space(32) == 0);
+  CHECK(locks() == 5);
+  fill();
+  program.run("BEGIN");
+  (void)program.outbox.append(make_event("open", "id-e1"));
+  CHECK(store.services().return_space(32) != 0);
+  CHECK(std::abs(locks() - (262'144 - 1024)) <= 5);
+  CHECK(store.purge(store.now() + std::chrono::hours{1}, 4) == 1);
+  CHECK(locks() == 1);  // The open transaction holds that one.
   program.run("COMMIT");
 }
 

@@ -30,6 +30,7 @@ std::string value_of(std::string_view name, std::span<const Substitution> extra)
   for (const auto& [key, value] : extra)
     if (key == name) return std::string(value);
   if (name == "columns") return std::string(kEventColumns);
+  if (name == "past_snapshot") return {};  // Only MySQL's driver has a text for it.
   if (name == "dead") return std::string(kDead);
   if (name == "scheduled") return std::string(kScheduled);
   if (name == "holds") return std::string(kHolds);

@@ -421,6 +421,9 @@ void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<
 void LogReader::erase(std::span<const std::string> references) {
   if (connection_->is_read_only()) throw StorageError(ErrorCode::denied, "the server is read-only");
   erase_rows(*connection_, tables_, references);
+  // No relay maintains a store whose outbox is only read through the log.
+  if (tables_.name_or_pattern().ends_with("biz_outbox_event"))
+    lock_trimmer_.trim_after_removal(*connection_, references.size());
 }
 
 void LogReader::start_new_key_generation(Timestamp time) {

@@ -7,6 +7,7 @@
 #include "log/position_record.hpp"
 #include "log/row_lookup.hpp"
 #include "log/table_read.hpp"
+#include "remote/aggregate_locks.hpp"
 
 namespace waybill::logs {
 
@@ -236,6 +237,7 @@ class LogReader : public ILogReader {
   bool was_position_replaced_{false};
   bool has_warned_of_zone_{false};
   bool has_warned_of_order_{false};
+  remote::LockTableTrimmer lock_trimmer_;
 };
 
 /// Throws StorageError for the first finding that is an error.

@@ -59,8 +59,10 @@ Finding sync_wait_finding(const ServerVariables& facts) {
   constexpr std::uint64_t kBeginAndInsert = 1U | 4U;
   const std::uint64_t mask = facts.number("wsrep_sync_wait");
   const std::string seen = "wsrep_sync_wait is " + std::to_string(mask);
-  if ((mask & kBeginAndInsert) == kBeginAndInsert || facts.number("wsrep_cluster_size") < 2)
-    return {Level::ok, "cluster-order", seen, {}};
+  if (facts.number("wsrep_cluster_size") < 2) return {Level::ok, "cluster-order", seen, {}};
+  if ((mask & kBeginAndInsert) == kBeginAndInsert)
+    return {Level::ok, "cluster-order", seen,
+            "append locks an aggregate on its own node only; send transactions that may overlap to one node"};
   return {Level::warning, "cluster-order",
           seen + ": an event that your own session inserts can overtake one that was committed on another node",
           "on every node, and in its configuration: SET GLOBAL wsrep_sync_wait = " + std::to_string(mask | 7U)};

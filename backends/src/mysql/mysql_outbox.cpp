@@ -15,7 +15,7 @@
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "remote/remote_writer.hpp"
+#include "remote/aggregate_locks.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill_sql_mysql.hpp"
@@ -44,7 +44,6 @@ bool ends_transaction(const mysql::ServerError& error) noexcept {
          (error.code() == ErrorCode::unavailable && error.number() != mysql::kUnreadResult);
 }
 
-/// MySQL has no named lock that ends with the transaction, so each aggregate has a row of waybill_lock in its place.
 void lock_aggregates_of(mysql::Statements& statements, std::span<const NewEvent> events) {
   constexpr std::string_view kRow = "(UNHEX(LEFT(SHA2(?, 256), 32)))";
   const std::vector<std::string> names = remote::lock_names_of(events);
@@ -56,12 +55,8 @@ void lock_aggregates_of(mysql::Statements& statements, std::span<const NewEvent>
       lock.run();
     });
   } catch (const mysql::ServerError& error) {
-    if (error.code() != ErrorCode::schema && error.code() != ErrorCode::denied) throw;
-    throw StorageError(error.code(),
-                       "append can't lock the aggregate in waybill_lock; run `waybill init` and GRANT SELECT, INSERT, "
-                       "UPDATE on that table, or turn lock_aggregates off (" +
-                           std::string(error.what()) + ")",
-                       error.schema_fault());
+    remote::explain_refused_lock(error);
+    throw;
   }
 }
 
@@ -263,7 +258,7 @@ std::vector<AppendResult> MysqlOutbox::append(std::span<const NewEvent> events) 
     impl.digits.look(statements, events);
     std::vector<NewEvent> copies;
     backends::Batch batch{backends::with_ids(events, impl.options.next_id, copies)};
-    return insert_batch(statements, batch, impl.connection.insert_facts());
+    return look_and_insert_batch(statements, batch, impl.connection.insert_facts());
   }));
 }
 

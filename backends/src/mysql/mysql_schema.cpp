@@ -110,6 +110,14 @@ std::vector<MissingPart> missing_of(Statements& statements, std::string_view scr
   return own_parts(statements, shape_rules({}), std::move(missing));
 }
 
+/// Adds the spacers of waybill_lock to the parts, if the database lacks them or their table.
+std::vector<MissingPart> with_lock_spacers(Statements& statements, std::vector<MissingPart> missing) {
+  const auto lacks_rows = [&] { return statements.integer(texts::lacks_lock_spacers) != 0; };
+  if (indexes_of(statements, "waybill_lock").empty() || backends::tolerating({ErrorCode::denied}, lacks_rows))
+    missing.push_back({"waybill_lock", {}, statements_of(texts::add_lock_spacers).front(), "spacer rows of"});
+  return missing;
+}
+
 bool is_on_own_layout(const MysqlOptions& options) {
   return !options.table || *options.table == *known_table(backends::kJobsName);
 }
@@ -204,7 +212,7 @@ bool run_init(Connection& connection, const MysqlOptions& options, std::vector<s
   MysqlOptions wanted = options;
   wanted.text_payload = options.text_payload && found == 0;
   run.bring_up_to_date(found, {.rules = shape_rules(wanted),
-                               .missing = [&] { return missing(whole); },
+                               .missing = [&] { return with_lock_spacers(statements, missing(whole)); },
                                .migrate = [&](std::size_t from) { run_migrations(connection, options, from); },
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
   run.add_delivery_tables(options.table, missing, [](const auto& work) { work(); });
@@ -242,6 +250,7 @@ std::string printed_schema(const MysqlOptions& options) {
     text += render(step.text, options) + "\n\nINSERT IGNORE INTO waybill_schema (version, name)\nVALUES (" +
             std::to_string(version) + ", '" + std::string(step.name) + "');\n\n";
   }
+  text += std::string(texts::add_lock_spacers) + "\n\n";
   std::optional<Connection> connection;
   const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
   constexpr std::string_view kIfThere = "\nON DUPLICATE KEY UPDATE value = VALUES(value)";
@@ -329,7 +338,8 @@ std::vector<MissingPart> missing_parts(backends::Table& table) {
   std::string script = current_schema(lean);
   if (!indexes_of(statements, "waybill_subscription").empty())
     script += render(texts::create_subscription_tables, lean) + "\n";
-  auto missing = table.needed(missing_of(statements, script + render(table.schema(), lean)));
+  auto missing =
+      table.needed(with_lock_spacers(statements, missing_of(statements, script + render(table.schema(), lean))));
   std::erase_if(missing, [&](const MissingPart& part) { return is_hidden(statements, part.table); });
   return missing;
 }

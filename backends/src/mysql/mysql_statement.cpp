@@ -66,14 +66,19 @@ Statement::Type type_of(enum_field_types type) {
   }
 }
 
+/// With snapshot isolation, MariaDB rolls back a transaction that locks a row which is newer than its snapshot. This
+/// exempts one statement of ours, and leaves the application's own rows protected.
+constexpr std::string_view kPastSnapshot = "/*M!101108 SET STATEMENT innodb_snapshot_isolation=OFF FOR */ ";
+
 // Days as numbers since 1970, which is day 719528 of the server's count.
-constexpr std::array<backends::Substitution, 7> kTimeNames{{{"now", "UTC_TIMESTAMP(6)"},
-                                                            {"claim_time", "{now}"},
-                                                            {"horizon", "{now} + INTERVAL 10 MINUTE"},
-                                                            {"shortest_schedule", "INTERVAL 5 SECOND"},
-                                                            {"day", "(TO_DAYS(create_time) - 719528)"},
-                                                            {"stat_day", "(TO_DAYS(stat_date) - 719528)"},
-                                                            {"date", "FROM_DAYS(? + 719528)"}}};
+constexpr std::array<backends::Substitution, 8> kSqlSubstitutions{{{"past_snapshot", kPastSnapshot},
+                                                                   {"now", "UTC_TIMESTAMP(6)"},
+                                                                   {"claim_time", "{now}"},
+                                                                   {"horizon", "{now} + INTERVAL 10 MINUTE"},
+                                                                   {"shortest_schedule", "INTERVAL 5 SECOND"},
+                                                                   {"day", "(TO_DAYS(create_time) - 719528)"},
+                                                                   {"stat_day", "(TO_DAYS(stat_date) - 719528)"},
+                                                                   {"date", "FROM_DAYS(? + 719528)"}}};
 
 /// Throws StorageError `denied` if the user may not read it: the catalogue hides such a table as if it were missing.
 bool can_select(Statements& statements, std::string_view name) {
@@ -343,7 +348,7 @@ backends::Driver driver_of(MYSQL* mysql, SessionWitness* witness) {
           .execute = execute,
           .text = [](std::string_view name) { return backends::text_among(sql::mysql::kQueries, name); },
           .migrations = sql::mysql::kSchema.size(),
-          .names = kTimeNames,
+          .names = kSqlSubstitutions,
           .list_places = true,
           .id_before = id_before,
           .has_table = can_select,

@@ -7,9 +7,15 @@ namespace waybill::mysql {
 namespace {
 
 /// An INSERT that meets a number that is there is undone by the server as a whole.
-class Writer final : public remote::BatchWriter {
+class Writer : public remote::BatchWriter {
  public:
   using BatchWriter::BatchWriter;
+
+ protected:
+  void read_ids(Statements& statements, std::span<const std::size_t> rows, std::int64_t first_id);
+  void note_given_ids(std::span<const std::size_t> rows) {
+    for (const std::size_t index : rows) note_inserted(index, events_[index].id.value_or(0));
+  }
 
  private:
   bool run_insert(Statements& statements, Statement& insert, std::span<const std::size_t> rows) override {
@@ -18,11 +24,42 @@ class Writer final : public remote::BatchWriter {
       read_ids(statements, rows, insert.inserted_id());
       return true;
     }
-    for (const std::size_t index : rows) note_inserted(index, events_[index].id.value_or(0));
+    note_given_ids(rows);
     archive_in_use_ = statements.integer(sql::mysql::archive_in_use) != 0;
     return true;
   }
-  void read_ids(Statements& statements, std::span<const std::size_t> rows, std::int64_t first_id);
+};
+
+/// Writes in the application's transaction. An INSERT that fails there leaves locks on gaps until the commit, on MySQL
+/// even on the one into which all other writers insert. So this looks the numbers up first, without a lock.
+class LookingWriter final : public Writer {
+ public:
+  using Writer::Writer;
+
+ private:
+  Rows rows_to_insert(Statements& statements, const Rows& rows) override {
+    const auto number = [&](std::size_t index) { return std::string_view(events_[index].event_no); };
+    bool is_any_taken = false;
+    backends::in_parts(rows, [&](auto part) {
+      Statement& look = statements.get_list(sql::mysql::any_number_taken, part.size());
+      is_any_taken |= first_integer(look.add_list(part, number).add_list(part, number)) == 1;
+    });
+    if (!is_any_taken) return rows;
+    const Rows not_in_outbox = resolve_already_stored(statements, rows, "find_numbers");
+    return resolve_already_stored(statements, not_in_outbox, "find_archived_numbers");
+  }
+
+  bool run_insert(Statements& statements, Statement& insert, std::span<const std::size_t> rows) override {
+    insert.run();
+    if (events_[rows.front()].id)
+      note_given_ids(rows);
+    else if (rows.size() == 1 && insert.inserted_id() != 0)
+      note_inserted(rows.front(), insert.inserted_id());
+    else
+      read_ids(statements, rows, insert.inserted_id());
+    archive_in_use_ = false;  // It has been searched already.
+    return true;
+  }
 };
 
 /// No id follows from another: a cluster changes their distance in running sessions, and a trigger may give any. Mostly
@@ -67,6 +104,12 @@ void InsertFacts::require_room(const NewEvent& event) const {
 std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch, const InsertFacts& facts) {
   for (const NewEvent& event : batch.events) facts.require_room(event);
   return Writer(batch, facts.max_packet).run(statements);
+}
+
+std::vector<AppendResult> look_and_insert_batch(Statements& statements, backends::Batch& batch,
+                                                const InsertFacts& facts) {
+  for (const NewEvent& event : batch.events) facts.require_room(event);
+  return LookingWriter(batch, facts.max_packet).run(statements);
 }
 
 }  // namespace waybill::mysql

@@ -18,5 +18,8 @@ struct InsertFacts {
 /// Appends one batch within a transaction, as remote::BatchWriter describes.
 [[nodiscard]] std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch,
                                                      const InsertFacts& facts);
+/// Does the same in a transaction of the application's, in which a repeated event must lock nothing.
+[[nodiscard]] std::vector<AppendResult> look_and_insert_batch(Statements& statements, backends::Batch& batch,
+                                                              const InsertFacts& facts);
 
 }  // namespace waybill::mysql

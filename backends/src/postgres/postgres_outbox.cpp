@@ -9,7 +9,7 @@
 #include "common/schema/schema.hpp"
 #include "common/upkeep/scheduled_changes.hpp"
 #include "postgres/postgres_connection.hpp"
-#include "remote/remote_writer.hpp"
+#include "remote/aggregate_locks.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill {
@@ -57,12 +57,9 @@ class BorrowedConnection {
   template <class Work>
   auto in_transaction(const char* doing, Work work, std::span<const NewEvent> to_lock = {}) {
     require_transaction(doing);
-    std::string names;
-    for (const std::string& name : remote::lock_names_of(to_lock))
-      names += (names.empty() ? "[" : ",") + backends::json_string(name);
-    backends::Statement& first = to_lock.empty() ? statements_.get(sql::postgres::reads_committed)
-                                                 : statements_.get(sql::postgres::lock_aggregates).add(names += ']');
-    if (first_integer(first).value_or(0) != 0) return work();
+    const bool reads_committed =
+        to_lock.empty() ? statements_.integer(sql::postgres::reads_committed) != 0 : lock_aggregates_of(to_lock);
+    if (reads_committed) return work();
     pipeline_.execute("SAVEPOINT waybill_append");
     try {
       auto result = work();
@@ -76,6 +73,19 @@ class BorrowedConnection {
   }
 
  private:
+  /// Returns whether the transaction runs at READ COMMITTED.
+  bool lock_aggregates_of(std::span<const NewEvent> events) {
+    std::string names;
+    for (const std::string& name : remote::lock_names_of(events))
+      names += (names.empty() ? "[" : ",") + backends::json_string(name);
+    try {
+      return first_integer(statements_.get(sql::postgres::lock_aggregates).add(names += ']')) != 0;
+    } catch (const StorageError& error) {
+      remote::explain_refused_lock(error);
+      throw;
+    }
+  }
+
   void require_utf8() const {
     const char* encoding = PQparameterStatus(connection_, "client_encoding");
     if (encoding == nullptr || std::string_view(encoding) != "UTF8")

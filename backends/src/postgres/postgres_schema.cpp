@@ -39,8 +39,9 @@ std::string with_unused_index_name(Statements& statements, std::string create, c
 }
 
 /// Returns the tables, triggers, functions and indexes of the script that the database lacks, each with the statement
-/// that creates it. Each statement of the script is a CREATE at the start of a line, except for the DO that creates
-/// waybill_append. That one gets a CREATE in front for the moment, so that a single split finds them all.
+/// that creates it. Each statement of the script is a CREATE at the start of a line, except for two DO blocks. One
+/// creates waybill_append, and one completes the table before it. They get a CREATE in front for the moment, so that a
+/// single split finds them all.
 std::vector<MissingPart> missing_parts_of_script(Statements& statements, const std::string& script) {
   std::vector<MissingPart> missing;
   const std::string marked = backends::replaced_everywhere("\n" + render_sql(script), "\nDO ", "\nCREATE DO ");
@@ -51,9 +52,11 @@ std::vector<MissingPart> missing_parts_of_script(Statements& statements, const s
     const auto lacks = [&](std::string_view query, const std::string& name, const std::string& table = {}) {
       return first_integer(statements.get(query).add(name, table)) != 1;
     };
-    if (text.starts_with("TABLE")) {
+    if (text.starts_with("TABLE") || text.starts_with("UNLOGGED TABLE")) {
       const std::string table = unquoted(name_after_marker(text, "EXISTS "));
       if (!has_table(statements, table)) missing.push_back({table, {}, create});
+    } else if (text.starts_with("DO ") && text.find("FUNCTION ") == std::string::npos) {
+      if (!missing.empty() && missing.back().table == "waybill_lock") missing.back().create_sql += "\n" + create;
     } else if (text.starts_with("OR REPLACE TRIGGER")) {
       const std::string name = name_after_marker(text, "TRIGGER ");
       const std::string table = name_after_marker(text, " ON ");

@@ -71,7 +71,7 @@ constexpr std::array<backends::Substitution, 19> kSqlSubstitutions{{
 
 constexpr std::string_view kWaybillTableNames =
     " biz_outbox_event biz_outbox_event_archive biz_event_inbox biz_event_stat biz_message_event "
-    "biz_message_event_archive biz_message_stat waybill_attempt waybill_counter waybill_delivery "
+    "biz_message_event_archive biz_message_stat waybill_attempt waybill_counter waybill_delivery waybill_lock "
     "waybill_message_delivery waybill_message_stat_day waybill_note waybill_schema waybill_stat_day "
     "waybill_subscription waybill_subscription_held waybill_subscription_mark waybill_subscription_queue ";
 

@@ -14,11 +14,6 @@ namespace waybill::remote {
 /// Does the same for the rows that hold the delivery state.
 [[nodiscard]] std::set<std::int64_t> try_lock_rows(Statements& statements, std::span<const std::int64_t> ids);
 
-/// Returns whether the database's writers lock aggregates by rows of waybill_lock, for want of locks by name.
-[[nodiscard]] inline bool has_lock_table(const Statements& statements) {
-  return !statements.driver().text("forget_locks").empty();
-}
-
 /// Makes the connection give up soon where it waits for a lock, as long as this lives. Use it in a transaction.
 class ShortLockWait {
  public:

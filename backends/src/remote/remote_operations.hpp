@@ -44,7 +44,7 @@ std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timest
 std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
                          backends::Priority priority);
 /// The server reuses the space of deleted rows and never returns it to the file system.
-inline std::size_t return_unused(Store& /*store*/, std::size_t /*pages*/) { return 0; }
+std::size_t return_unused(Store& store, std::size_t pages);
 RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
 /// Locks out other rollups and purges until the transaction ends, and returns the rollup cursor.
 [[nodiscard]] std::int64_t lock_rollup_cursor(Statements& statements);

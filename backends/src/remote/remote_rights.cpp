@@ -6,7 +6,6 @@
 #include "common/counters.hpp"
 #include "common/findings.hpp"
 #include "common/schema/drift.hpp"
-#include "remote/remote_locks.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/rules.hpp"
 
@@ -82,7 +81,7 @@ std::vector<RequiredPrivileges> privileges_on_own_tables(backends::Table& table)
   tables.push_back({"waybill_subscription", "event_table"});
   for (const char* part : {"mark", "queue", "held"})
     tables.push_back({std::string("waybill_subscription_") + part, "event_id"});
-  if (table.traits().archive && has_lock_table(table.rows())) tables.push_back({"waybill_lock", "name"});
+  if (table.traits().archive) tables.push_back({"waybill_lock", "name"});
   return tables;
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/file_descriptor.hpp"
 #include "common/open_store.hpp"
+#include "remote/aggregate_locks.hpp"
 #include "remote/remote_claim.hpp"
 #include "remote/remote_connection.hpp"
 #include "waybill/detail/pacer.hpp"
@@ -67,6 +68,7 @@ class Store : public backends::OpenStore {
     bool has_tried_replay_index{false};
     /// Table::late_change_token() as has_news() last read it, or 0 after a claim that brought events.
     std::int64_t late_change_token{0};
+    LockTableTrimmer lock_trimmer{};
   };
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }

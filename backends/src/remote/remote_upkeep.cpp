@@ -6,7 +6,6 @@
 #include "common/schema/archive_columns.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
-#include "remote/remote_locks.hpp"
 #include "remote/remote_operations.hpp"
 #include "waybill/lifecycle.hpp"
 
@@ -47,13 +46,9 @@ std::size_t purge_with_daily_counts(backends::Table& events, const backends::Rem
   return archived.size() + finished.size();
 }
 
-/// An event brings at most one row of waybill_lock, so deleting as many as events keeps that table the smaller one. It
-/// has a transaction of its own: should MariaDB take it for part of a deadlock, it is the lightest, and so the victim.
-void forget_locks(Store& store, std::size_t most) {
-  if (!has_lock_table(store.rows())) return;
-  // `doctor` reports a missing table or privilege, and neither may stop the purge.
-  backends::tolerating({ErrorCode::schema, ErrorCode::denied},
-                       [&] { store.write("purge", [&] { store.rows().named("forget_locks").add(most).run(); }); });
+std::size_t trim_lock_table(Store& store) {
+  if (store.settings().table) return 0;  // Only the writers of the outbox lock aggregates.
+  return store.guarded("purge", [&] { return store.state_between_calls().lock_trimmer.trim(store.connection()); });
 }
 
 }  // namespace
@@ -102,7 +97,7 @@ std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timest
 }
 
 std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
-                         backends::Priority /*priority*/) {
+                         backends::Priority priority) {
   const std::size_t purged = store.write("purge", [&] {
     backends::Table& table = store.table();
     std::size_t count = 0;
@@ -113,11 +108,19 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
     if (count != 0) add_to_counter(table.upkeep(), "purged", static_cast<std::int64_t>(count));
     return count;
   });
-  if (purged != 0) forget_locks(store, purged);
+  // In the background this is left to return_unused(), which also runs where events are deleted on delivery.
+  if (purged != 0 && priority == backends::Priority::foreground)
+    while (trim_lock_table(store) != 0) continue;
   // The call that finishes the purge also deletes the old rows of the history of attempts.
   if (scope.rest && purged < limit)
     store.write("purge", [&] { store.rows().named("forget_attempts").add(before, store.table().traits().name).run(); });
   return purged;
+}
+
+// A server reuses the room of deleted events by itself. Only the rows of aggregates' locks are left behind.
+std::size_t return_unused(Store& store, std::size_t /*pages*/) {
+  constexpr std::size_t kRowsPerPage = 250;  // Roughly, on either server.
+  return (trim_lock_table(store) + kRowsPerPage - 1) / kRowsPerPage;
 }
 
 }  // namespace waybill::remote

@@ -1,7 +1,7 @@
 // Implements BatchWriter, which appends events to the outbox on a database server so that each event number is stored
 // once, even if several writers insert it at the same time.
 //
-// The batch is inserted optimistically, and stored events are looked up only after a collision. A "row" is an index
+// Unless a subclass looks first, stored events are looked up only after a collision. A "row" is an index
 // into the batch. `given_ids_` has the id that each event got from the last INSERT that took it, or 0. It outlives a
 // repeated transaction, so that an event that we inserted before a lost COMMIT is not mistaken for a duplicate.
 //
@@ -41,14 +41,6 @@ void bind_event_row(Statement& rows, const NewEvent& event) {
 
 }  // namespace
 
-std::vector<std::string> lock_names_of(std::span<const NewEvent> events) {
-  std::vector<std::string> names;
-  for (const NewEvent& event : events) names.push_back(event.aggregate_type + '/' + event.aggregate_id);
-  std::sort(names.begin(), names.end());
-  names.erase(std::unique(names.begin(), names.end()), names.end());
-  return names;
-}
-
 std::size_t BatchWriter::bytes_of(const NewEvent& event) {
   return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverheadBytes;
 }
@@ -70,7 +62,7 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
   const std::vector<std::int64_t> earlier_ids = given_ids_;
   inserted_rows_.clear();
   max_rows_per_insert_ = kMaxRowsPerStatement;
-  Rows missing = first_occurrences_;
+  Rows missing = rows_to_insert(statements, first_occurrences_);
   int rounds_without_progress = 0;
   for (bool is_first = true; !insert(statements, missing); is_first = false) {
     const std::size_t before = missing.size();

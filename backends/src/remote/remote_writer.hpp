@@ -14,9 +14,6 @@
 
 namespace waybill::remote {
 
-/// Returns the names by which a writer locks the events' aggregates. They are sorted, so that two lists can't deadlock.
-[[nodiscard]] std::vector<std::string> lock_names_of(std::span<const NewEvent> events);
-
 /// Appends one batch within a transaction.
 ///
 /// The server assigns the missing ids, in the order of the batch. So ids follow the order of the transactions that
@@ -45,17 +42,19 @@ class BatchWriter {
   using Stored = std::unordered_map<std::string, Event>;  ///< Stored events by their event numbers.
   /// Reads the stored events that have the numbers of these rows. `find` is the name of the query to use.
   [[nodiscard]] Stored look_up(Statements& statements, const Rows& rows, std::string_view find) const;
+  [[nodiscard]] Rows resolve_already_stored(Statements& statements, const Rows& rows, std::string_view find);
   void note_inserted(std::size_t index, std::int64_t id);
 
   std::span<const NewEvent> events_;
   bool archive_in_use_{false};  ///< Whether the archive had rows at the last INSERT.
 
  private:
+  /// Returns those of the rows for which an INSERT is tried. Any other must have got its result.
+  [[nodiscard]] virtual Rows rows_to_insert(Statements& /*statements*/, const Rows& rows) { return rows; }
   /// Runs the INSERT of these rows, notes those that went in, and sets archive_in_use_. Returns whether all went in.
   [[nodiscard]] virtual bool run_insert(Statements& statements, Statement& insert,
                                         std::span<const std::size_t> rows) = 0;
 
-  [[nodiscard]] Rows resolve_already_stored(Statements& statements, const Rows& rows, std::string_view find);
   [[nodiscard]] bool insert(Statements& statements, const Rows& rows);
   [[nodiscard]] bool insert_rows(Statements& statements, std::span<const std::size_t> rows);
   void set_result_from_stored(const Event& stored, std::size_t index);

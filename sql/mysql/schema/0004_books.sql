@@ -9,8 +9,7 @@ CREATE TABLE IF NOT EXISTS waybill_note (
     value LONGTEXT NOT NULL
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};
 
--- A row for each aggregate that a writer has locked, by a hash of its name. Only the row's lock means anything, so any
--- row may be deleted at any time.
+-- A row for each aggregate that a writer has locked, by a hash of its name, and the spacers of queries/locks.sql.
 CREATE TABLE IF NOT EXISTS waybill_lock (
     name BINARY(16) NOT NULL PRIMARY KEY
 ) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE={collation};

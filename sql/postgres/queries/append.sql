@@ -32,18 +32,6 @@ SELECT event_no FROM biz_outbox_event_archive WHERE event_no IN ({list})
 -- name: reads_committed
 SELECT current_setting('transaction_isolation') IN ('read committed', 'read uncommitted')
 
--- name: lock_aggregates
--- ? their names as a JSON array. It answers as reads_committed does, which saves a round trip. All sessions share one
--- table of locks, and a transaction that fills it makes the statements of others fail. So the setting lists the keys
--- that this transaction has, and it takes no more than its share. The client packages and waybill_append do the same.
-SELECT current_setting('transaction_isolation') IN ('read committed', 'read uncommitted'),
-       count(pg_advisory_xact_lock(k))
-FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS name, hashtextextended(name, 0) AS k
-WHERE CASE WHEN strpos(current_setting('waybill.locks', true), to_hex(k)) > 0
-             OR length(current_setting('waybill.locks', true))
-                >= 16 * CAST(current_setting('max_locks_per_transaction') AS integer) THEN false
-           ELSE set_config('waybill.locks', concat(current_setting('waybill.locks', true), to_hex(k)), true) <> '' END
-
 -- name: lock_event
 SELECT {columns} FROM biz_outbox_event WHERE id = ? FOR NO KEY UPDATE
 

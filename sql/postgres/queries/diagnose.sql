@@ -61,7 +61,7 @@ SELECT is_old, CASE WHEN is_old THEN 'waybill_append is of an older waybill or a
        pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')
 FROM (SELECT proowner, pronamespace, strpos(replace(prosrc, '"', ''), 'INTO ' || replace(
                  (pg_identify_object('pg_class'::regclass, to_regclass('biz_outbox_event'), 0)).identity, '"', '')) = 0
-             OR strpos(prosrc, 'waybill.locks') = 0 AS is_old
+             OR strpos(prosrc, 'waybill_lock') = 0 AS is_old
       FROM pg_proc WHERE proname = 'waybill_append' AND pg_function_is_visible(oid)) AS functions
 ORDER BY is_old LIMIT 1
 

@@ -10,6 +10,25 @@ CREATE TABLE IF NOT EXISTS waybill_counter (name text COLLATE "C" PRIMARY KEY, v
 
 CREATE TABLE IF NOT EXISTS waybill_note (name text COLLATE "C" PRIMARY KEY, value text NOT NULL) WITH ({queue_storage});
 
+-- A row for each aggregate that a writer has locked, by a hash of its name. Only the lock means anything, so the table
+-- is unlogged. That also keeps it out of publications, whose subscribers may lack it.
+CREATE UNLOGGED TABLE IF NOT EXISTS waybill_lock (name bigint PRIMARY KEY);
+
+-- When an older store gets that table, whoever could append or purge events must still be able to.
+DO $$
+    DECLARE
+        one record;
+    BEGIN
+        FOR one IN
+            SELECT DISTINCT privilege_type, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS who
+            FROM pg_class JOIN pg_attribute ON attrelid = pg_class.oid AND attname = 'event_no',
+                aclexplode(COALESCE(relacl, acldefault('r', relowner)) || attacl)
+            WHERE pg_class.oid = 'biz_outbox_event'::regclass AND privilege_type IN ('INSERT', 'DELETE')
+        LOOP
+            EXECUTE 'GRANT SELECT, UPDATE, ' || one.privilege_type || ' ON waybill_lock TO ' || one.who;
+        END LOOP;
+    END $$;
+
 -- Events by day of create_time (UTC), type and status. purged_count is the part of event_count that has left the store.
 CREATE TABLE IF NOT EXISTS biz_event_stat (
     stat_date date NOT NULL,

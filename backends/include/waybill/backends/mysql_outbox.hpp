@@ -58,8 +58,7 @@ class MysqlOutbox {
   ///
   /// After a deadlock (`busy`) the server has rolled the whole transaction back, and what is written next would be
   /// committed without what came before. So every further append is refused until rolled_back() is called. The same
-  /// holds after a lost connection (`unavailable`), and when MariaDB's innodb_snapshot_isolation meets a duplicate that
-  /// is newer than the transaction.
+  /// holds after a lost connection (`unavailable`).
   AppendResult append(const NewEvent& event);
   std::vector<AppendResult> append(std::span<const NewEvent> events);
 

@@ -29,13 +29,17 @@ namespace waybill::backends {
 /// event without an origin, which must count as a repeat of any event with its number. An origin gets a second row.
 /// If the number is known and this origin is not, the event is another store's only if such a store is recorded.
 /// Otherwise it came before without its origin.
+///
+/// `count` takes no lock, which on MySQL would cover a gap, so it sees only the caller's snapshot. If that lacks even
+/// the number, the other event's origin can't be told. The event then counts as new, rather than be lost.
 template <class Add, class Count>
 bool record_in_inbox(EventIdentity event, Add add, Count count) {
   const bool is_new_number = add(event.event_no);
   if (event.origin.empty()) return is_new_number;
   const std::string rows = origin_rows_of(event.event_no);
   if (!add(rows + detail::hex_digits(detail::fnv1a(event.origin)))) return false;
-  return is_new_number || count(rows + detail::hex_digits(0), rows + detail::hex_digits(UINT64_MAX)) > 1;
+  return is_new_number || count(rows + detail::hex_digits(0), rows + detail::hex_digits(UINT64_MAX)) > 1 ||
+         count(event.event_no, event.event_no) == 0;
 }
 
 /// Names a savepoint after its depth. MySQL drops a savepoint when a second one gets its name, so nested calls need

@@ -15,18 +15,17 @@ std::optional<Event> find_by(Statements& statements, std::string_view query, std
 }  // namespace
 
 // The event is first read without a lock. One that a relay has taken is then left alone, and any other is locked by its
-// id. On MySQL, a lock by the number could also cover the gap in which other transactions insert theirs.
+// id. On MySQL, a lock by a number that is missing would cover the gap in which other transactions insert theirs. So an
+// event that the caller's snapshot does not show is unknown.
 ChangeAnswer change_scheduled(Statements& statements, std::string_view event_no, std::optional<Timestamp> due,
                               const LockEvent& lock) {
   detail::require_storable_due_time(due);
   // No event has such a number, and PostgreSQL would abort the transaction.
   if (!utf8_length(event_no) || event_no.find('\0') != std::string_view::npos) return ChangeAnswer::unknown;
   std::optional<Event> event = find_by(statements, "find_numbers", event_no);
-  if (!event) {
+  if (!event)
     if (const std::optional<Event> archived = find_by(statements, "find_archived_numbers", event_no))
       return detail::answer_to_change(*archived, due, Timestamp::max());
-    if (statements.driver().list_places) event = find_by(statements, "find_numbers_now", event_no);
-  }
   if (!event || event->deleted) return ChangeAnswer::unknown;
   if (!detail::has_first_due_time(*event)) return ChangeAnswer::too_late;
   const std::optional<Timestamp> now = lock(*event);
