@@ -5,29 +5,29 @@ SELECT CAST(CAST(extract(epoch FROM clock_timestamp()) * 1000000 AS bigint) AS t
 
 -- name: lock
 -- A JSON array of the aggregates' names.
-SELECT CAST({locks} AS text) AS taken
+INSERT INTO waybill_lock (name)
+SELECT hashtextextended(name, 0) FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS name {or_lock_row}
 
--- name: lock_pooled
--- For Java on Druid, whose wall filter forbids the functions that read and write settings. It takes the same locks, and
--- caps them by counting the transaction's in pg_locks, which is slower. 64 is the default of max_locks_per_transaction.
-SELECT CAST(count(pg_advisory_xact_lock(hashtextextended(name, 0))) AS text) AS taken
-FROM (SELECT name FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS name
-    LIMIT (SELECT GREATEST(0, 64 - count(*)) FROM pg_locks WHERE locktype = 'advisory' AND pid IN (
-        SELECT pid FROM pg_locks WHERE granted AND transactionid = CAST(pg_current_xact_id_if_assigned() AS xid))))
-    AS names
+-- name: lock_and_insert
+-- The aggregate's name, and the parameters of insert. The row gets its id after the conditions are evaluated, and so
+-- after the wait.
+WITH locked AS (INSERT INTO waybill_lock (name) VALUES (hashtextextended(?, 0)) {or_lock_row} RETURNING name)
+{insert_unless_archived} AND (SELECT count(*) FROM locked) >= 0 ON CONFLICT DO NOTHING
 
 -- name: insert
--- With one more parameter, that of lock. The row gets its id after the conditions are evaluated, and so after the wait.
--- A duplicate must not be an error, which would abort the caller's transaction. Every parameter is cast to text first:
--- a driver that sees the type json may serialise the value again, and one that sees a number may refuse text.
+-- A duplicate must not be an error, which would abort the caller's transaction.
+{insert_unless_archived} ON CONFLICT DO NOTHING
+
+-- name: insert_unless_archived
+-- Every parameter is cast to text first: a driver that sees the type json may serialise the value again, and one that
+-- sees a number may refuse text.
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
     next_retry_time)
 SELECT ?, ?, ?, ?, CAST(CAST(? AS text) AS integer), ?, ?, ?, ?, CAST(CAST(? AS text) AS json),
     CAST(CAST(? AS text) AS json), ?, ?, CAST(CAST(? AS text) AS integer),
     timestamptz 'epoch' + CAST(CAST(? AS text) AS bigint) * interval '1 microsecond'
-WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = ?) AND {locks} >= 0
-ON CONFLICT DO NOTHING
+WHERE NOT EXISTS (SELECT FROM biz_outbox_event_archive WHERE event_no = ?)
 
 -- name: insert_list
 -- Returns the numbers that were written. An id that is taken is an error. OFFSET 0 keeps the planner from making
@@ -114,13 +114,6 @@ publish_status = 0 AND retry_count = 0 AND last_publish_time IS NULL AND deleted
 -- name: cancelled_in_time
 publish_status = 4 AND retry_count = 0 AND last_publish_time IS NULL AND next_retry_time > update_time
 
--- name: locks
--- Locks aggregates until the transaction ends, with the keys of the C++ outbox and of waybill_append. The setting lists
--- the transaction's keys. It caps them at about max_locks_per_transaction, so that a bulk transaction can't exhaust the
--- server's lock table.
-(SELECT count(pg_advisory_xact_lock(k))
-    FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS name, hashtextextended(name, 0) AS k
-    WHERE CASE WHEN strpos(current_setting('waybill.locks', true), to_hex(k)) > 0
-        OR length(current_setting('waybill.locks', true))
-            >= 16 * CAST(current_setting('max_locks_per_transaction') AS integer) THEN false
-        ELSE set_config('waybill.locks', concat(current_setting('waybill.locks', true), to_hex(k)), true) <> '' END)
+-- name: or_lock_row
+-- DO UPDATE locks a row that exists even where its condition is false, and then writes no new version of it.
+ON CONFLICT (name) DO UPDATE SET name = excluded.name WHERE false

@@ -31,6 +31,8 @@ target_link_libraries(waybill_client_service PRIVATE waybill::waybill SQLiteCpp 
 client_test(cpp.handlers
   Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/handlers_test.py cpp $<TARGET_FILE:waybill_client_service>)
 client_test(cpp.vectors ${vectors} cpp $<TARGET_FILE:waybill_client_agent>)
+client_test(cpp.writers
+  Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/writers_test.py cpp $<TARGET_FILE:waybill_client_agent>)
 client_test(cpp.receiving
   ${receiving} cpp $<TARGET_FILE:waybill_client_agent> --receiver $<TARGET_FILE:waybill_client_receiver>)
 client_test(sql Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/clients/generate $<TARGET_FILE:waybill_command> --check)
@@ -45,7 +47,7 @@ foreach(language IN LISTS client_languages)
   client_test(${language}.receiving ${receiving} ${language} ${client_work}/${language})
   client_test(${language}.recipes ${run} offline ${client_work}/${language}
     ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/recipes_test.py ${language} ${client_work}/${language})
-  foreach(subject changes deliver locks schema)
+  foreach(subject changes deliver locks schema writers)
     client_test(${language}.${subject}
       Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/${subject}_test.py ${language} ${client_work}/${language})
   endforeach()

@@ -28,6 +28,7 @@ struct Application {
   std::function<void(const std::string&)> run;
   std::function<std::vector<AppendResult>(std::span<const NewEvent>, const IdGenerator&)> append;
   std::function<bool(const std::string&, EventIdentity)> consume_once;
+  std::function<ChangeAnswer(const std::string&, std::optional<Timestamp>)> change;
 };
 
 template <class Outbox, class Inbox, class Connection, class Handle>
@@ -41,6 +42,9 @@ Application application_on(const std::shared_ptr<Connection>& connection, Handle
           },
           [handle](const std::string& consumer, EventIdentity event) {
             return Inbox(handle).consume_once(consumer, event);
+          },
+          [handle](const std::string& event_no, std::optional<Timestamp> due) {
+            return due ? Outbox(handle).reschedule(event_no, *due) : Outbox(handle).cancel(event_no);
           }};
 }
 
@@ -143,7 +147,15 @@ class Agent {
     if (op == "receive") return {{"result", received(request)}};
     if (op == "append") return append(json::array({request.at("event")}), request).front();
     if (op == "append_all") return {{"result", append(request.at("events"), request)}};
-    if (op == "connect") {
+    if (op == "cancel" || op == "reschedule") {
+      const ChangeAnswer answer = application_.change(request.at("event_no"), event_of(request).next_retry_time);
+      return {{"result", answer == ChangeAnswer::done      ? "done"
+                         : answer == ChangeAnswer::unknown ? "unknown"
+                                                           : "too_late"}};
+    }
+    if (op == "sql") {
+      application_.run(request.at("sql"));
+    } else if (op == "connect") {
       url_ = request.at("url");
       application_ = connect_to(Url::parse(url_));
     } else if (op == "create_schema") {

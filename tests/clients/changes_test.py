@@ -13,7 +13,7 @@ HOUR, LATER = 3_600_000, 2541499200123
 
 
 def written(agent: Agent, **members: object) -> str:
-    """Commits an event of a new aggregate, and returns its number. Numbers rise, to stay out of locked gaps."""
+    """Commits an event of a new aggregate, and returns its number."""
     number = str(time.time_ns())
     new = event(number, event_no=number, **members)
     assert agent.append_alone(new).get("result") == "inserted"
@@ -107,11 +107,21 @@ def a_call_that_waits_until_past_the_due_time_is_too_late(agent: Agent, other: A
     run_sql(url, "DELETE FROM biz_outbox_event")
 
 
-def the_answer_is_newer_than_the_snapshot(agent: Agent, other: Agent) -> None:
+def the_answer_is_newer_than_the_snapshot(agent: Agent, other: Agent, kind: str) -> None:
+    """But on MySQL, only a lock on a gap could find an event that the snapshot lacks."""
+    cancelled, hastened, moved = (written(other, delay_ms=HOUR) for _ in range(3))
     agent.do("begin")
+    if kind == "mariadb":
+        agent.do("sql", sql="SET innodb_snapshot_isolation = ON")
     agent.do("events")
-    for members, wanted in (({}, "too_late"), ({"delay_ms": HOUR}, "done")):
-        assert agent.do("cancel", event_no=written(other, **members)) == {"result": wanted}
+    check(other, cancelled, "done")
+    check(other, hastened, "done", delay_ms=-1000)
+    check(other, moved, "done", delay_ms=2 * HOUR)
+    newer = written(other, delay_ms=HOUR)
+    for number, wanted in ((cancelled, "too_late"), (hastened, "too_late"), (moved, "done"),
+                           (newer, "done" if kind == "postgres" else "unknown")):
+        assert agent.do("reschedule", event_no=number, delay_ms=HOUR) == {"result": wanted}
+    assert agent.do("cancel", event_no=cancelled) == {"result": "done"}
     agent.do("commit")
 
 
@@ -139,7 +149,7 @@ def check_store(agent: Agent, other: Agent, kind: str, url: str) -> None:
         return
     other.do("connect", driver=drivers[0], url=url)
     a_call_that_waits_until_past_the_due_time_is_too_late(agent, other, url)
-    the_answer_is_newer_than_the_snapshot(agent, other)
+    the_answer_is_newer_than_the_snapshot(agent, other, kind)
 
 
 def main() -> None:

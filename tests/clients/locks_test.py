@@ -67,16 +67,31 @@ def writers_that_lock_their_rows_first_meet_no_deadlock(agents: list[Agent], url
         list(threads.map(write, range(WRITERS)))
 
 
-def a_bulk_transaction_does_not_exhaust_the_servers_locks(agents: list[Agent], url: str) -> None:
-    agents[0].do("begin")
+def a_bulk_transaction_locks_all_of_its_aggregates(agents: list[Agent], url: str) -> None:
+    """That is more than PostgreSQL's table of locks has room for."""
+    holder, other = agents[:2]
+    holder.do("begin")
     for first in (0, 10_000):
-        agents[0].do("append_all", events=[event(f"bulk {first + place}") for place in range(10_000)])
-    agents[0].do("append", event=event("one more"))
-    if url.startswith("postgres"):
-        held = run_sql(url, "SELECT count(*) FROM pg_locks JOIN pg_database ON oid = database "
-                            "WHERE locktype = 'advisory' AND datname = current_database()")
-        assert 0 < int(held) <= 1.1 * int(run_sql(url, "SHOW max_locks_per_transaction")), held
-    agents[0].do("rollback")
+        holder.do("append_all", events=[event(f"bulk {first + place}") for place in range(10_000)])
+    holder.do("append", event=event("one more"))
+    start_waiting(other, url, "append", event=event("one more"))
+    holder.do("rollback")
+    assert other.answer().get("result") == "inserted"
+    other.do("rollback")
+
+
+def a_consumer_with_an_old_snapshot_keeps_origins_apart(agents: list[Agent], url: str) -> None:
+    late, early = agents[:2]
+    late.do("begin")
+    late.do("sql", sql="SELECT COUNT(*) FROM biz_event_inbox")
+    early.do("begin")
+    assert early.do("consume_once", consumer="billing", event_no="17", origin="eu") == {"result": True}
+    early.do("commit")
+    assert late.do("consume_once", consumer="billing", event_no="17", origin="us") == {"result": True}
+    early.do("begin")
+    assert early.do("consume_once", consumer="billing", event_no="18") == {"result": True}, "no gap is locked"
+    early.do("commit")
+    late.do("commit")
 
 
 def check_refusal(agent: Agent) -> None:
@@ -91,18 +106,19 @@ def check_refusal(agent: Agent) -> None:
 
 def a_missing_privilege_or_table_names_its_remedies(agent: Agent, drivers: list[str], url: str) -> None:
     parts = urlsplit(url)
-    user = parts.path[-20:]
-    run_sql(url, f"CREATE USER {user} IDENTIFIED BY 'x'; GRANT SELECT, INSERT ON biz_outbox_event TO {user}; "
+    user, is_postgres = parts.path[-20:], parts.scheme == "postgres"
+    run_sql(url, f"CREATE USER {user} {'PASSWORD' if is_postgres else 'IDENTIFIED BY'} 'x'; "
+                 f"GRANT SELECT, INSERT ON biz_outbox_event TO {user}; "
                  f"GRANT SELECT ON biz_outbox_event_archive TO {user}; GRANT INSERT ON waybill_lock TO {user}")
     as_user = parts._replace(netloc=f"{user}:x@{parts.hostname}:{parts.port}").geturl()
     try:
-        run_sql(as_user, "DO 0")  # Some drivers log in to MySQL without TLS only once it has cached the password.
+        run_sql(as_user, "SELECT 1")  # Some drivers log in to MySQL without TLS only once it has cached the password.
         agent.do("connect", driver=drivers[0], url=as_user)
         check_refusal(agent)
         run_sql(url, f"GRANT SELECT, UPDATE ON waybill_lock TO {user}")
         assert agent.append_alone(event("1")).get("result") == "inserted"
     finally:
-        run_sql(url, f"DROP USER {user}")
+        run_sql(url, (f"DROP OWNED BY {user}; " if is_postgres else "") + f"DROP USER {user}")
     run_sql(url, "DROP TABLE waybill_lock")
     for driver in drivers:
         agent.do("connect", driver=driver, url=url)
@@ -115,7 +131,7 @@ def check_server(agents: list[Agent], kind: str, url: str) -> None:
         agent.do("connect", driver=drivers[0], url=url)
     for case in (other_aggregates_and_writers_that_decline_do_not_wait, the_generator_is_asked_after_the_wait,
                  a_list_locks_in_the_order_of_utf8, writers_that_lock_their_rows_first_meet_no_deadlock,
-                 a_bulk_transaction_does_not_exhaust_the_servers_locks):
+                 a_bulk_transaction_locks_all_of_its_aggregates, a_consumer_with_an_old_snapshot_keeps_origins_apart):
         print(kind, case.__name__, flush=True)
         case(agents, url)
     for driver in drivers:
@@ -123,8 +139,7 @@ def check_server(agents: list[Agent], kind: str, url: str) -> None:
         agents[1].do("connect", driver=driver, url=url)
         for is_list in (False, True):
             check_turns(agents[0], agents[1], url, is_list)
-    if DIALECTS[kind] == "mysql":
-        a_missing_privilege_or_table_names_its_remedies(agents[0], drivers, url)
+    a_missing_privilege_or_table_names_its_remedies(agents[0], drivers, url)
 
 
 def main() -> None:

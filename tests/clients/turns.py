@@ -21,7 +21,7 @@ def is_waiting(url: str) -> bool:
         return bool(run_sql(url, "SELECT pid FROM pg_stat_activity "
                                  "WHERE datname = current_database() AND wait_event_type = 'Lock'"))
     # InnoDB's list of waits is not refreshed while anyone polls it, and MySQL's table of sessions fails on an emoji.
-    statement = rf"\t{urlsplit(url).path[1:]}\t.*\t(INSERT INTO waybill_lock|UPDATE biz_outbox_event)"
+    statement = rf"\t{urlsplit(url).path[1:]}\t.*[\t ](INSERT INTO waybill_lock|UPDATE biz_outbox_event)"
     return bool(re.search(statement, run_sql(url, "SHOW PROCESSLIST")))
 
 

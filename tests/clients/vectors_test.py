@@ -262,6 +262,10 @@ def overlap_under_serializable(agents, driver, url):
     """Returns the faults of two transactions that take turns. A wait for the other's lock could only time out."""
     for agent in agents:
         agent.do("connect", driver=driver, url=url)
+        if url.startswith("mysql"):  # There, append can't see a level that is set for one transaction alone.
+            agent.do("begin")
+            agent.do("sql", sql="SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+            agent.do("commit")
         agent.do("begin", serializable=True)
     events = (event_of({"aggregate_id": str(number)}, f"serial-{number}") for number in itertools.count())
     answers = [agent.ask("append", event=next(events)) for agent in agents]
@@ -275,7 +279,8 @@ def rounds_on(kind, url, agents, drivers, first_driver):
     """Yields a name and the faults of each round. Each driver meets all cases in one zone, and the times in both."""
     numbers = (f"r{number}" for number in itertools.count())
     create_schema(agents[0], drivers[0], url)
-    if kind != "sqlite" and first_driver in drivers:
+    is_level_hidden = kind == "mariadb" and agents[0].language != "java" and run_sql(url, "SELECT VERSION()") < "11.1"
+    if kind != "sqlite" and first_driver in drivers and not is_level_hidden:
         yield f"{first_driver} under SERIALIZABLE", overlap_under_serializable(agents, first_driver, url)
     for index, driver in enumerate(drivers):
         # Drivers bring their own copies of SQLite, which do not see each other's locks within one process. libsql

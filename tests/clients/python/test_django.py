@@ -67,11 +67,12 @@ class Migration(unittest.TestCase):
         call_command("migrate", database="partial", verbosity=0)
 
     def test_migrate_adds_the_lock_table_to_a_store_that_lacks_it(self):
-        for applied in ("zero", "0001"):
-            call_command("migrate", "waybill", applied, database="mariadb", verbosity=0)
-            stores.run_sql(URLS["mariadb"], "DROP TABLE waybill_lock")
-            call_command("migrate", database="mariadb", verbosity=0)
-            self.assertEqual(stores.run_sql(URLS["mariadb"], "SHOW TABLES LIKE 'waybill_lock'"), "waybill_lock")
+        cases = ("mariadb", "zero", "4096"), ("mariadb", "0001", "4096"), ("postgres", "0002", "0")
+        for alias, applied, rows in cases:
+            call_command("migrate", "waybill", applied, database=alias, verbosity=0)
+            stores.run_sql(URLS[alias], "DROP TABLE waybill_lock")
+            call_command("migrate", database=alias, verbosity=0)
+            self.assertEqual(stores.run_sql(URLS[alias], "SELECT COUNT(*) FROM waybill_lock"), rows)
 
     def test_the_tables_are_created_by_run_syncdb_when_migrations_are_disabled(self):
         with django.test.override_settings(MIGRATION_MODULES={"waybill": None}):

@@ -1,4 +1,5 @@
 import asyncio
+import re
 import sqlite3
 import unittest
 from contextlib import closing
@@ -31,7 +32,7 @@ def inserted_tables(engine):
 
     @sqlalchemy.event.listens_for(engine, "before_cursor_execute")
     def note(connection, cursor, sql, *_):
-        tables.extend(sql.split()[2:3] if sql.startswith("INSERT") else [])
+        tables.extend(re.findall(r"INSERT INTO (\w+)", sql))
 
     return tables
 
@@ -52,7 +53,7 @@ class Alchemy(unittest.TestCase):
                 session.add(Order())
                 outbox.append(session, event())
                 session.rollback()
-                lock = ["waybill_lock"] if kind in ("mariadb", "mysql9") else []
+                lock = ["waybill_lock"] if kind != "sqlite" else []
                 self.assertEqual(tables, ["orders", *lock, "biz_outbox_event"])
 
     def test_an_async_session_is_flushed_first_and_has_the_trace_of_its_task(self):

@@ -19,7 +19,7 @@ type writer struct {
 	tx Executor
 	// holders has, for each number that is settled, the row that was written or found.
 	holders map[string]*row
-	// toLock is the JSON array of the aggregates that PostgreSQL's statement insert locks.
+	// toLock is the name of the aggregate that PostgreSQL's statement lock_and_insert locks, or empty.
 	toLock string
 }
 
@@ -47,7 +47,7 @@ func (w *writer) writeAll(ctx context.Context, rows []row) error {
 
 func (w *writer) write(ctx context.Context, left []*row) (err error) {
 	if len(left) > 0 && w.dialect.isMySQL() {
-		if left, err = w.settleArchived(ctx, left); err != nil {
+		if left, err = w.settleTaken(ctx, left); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (w *writer) writeSingly(ctx context.Context, rows []*row, clash error) erro
 	return nil
 }
 
-func (w *writer) settleArchived(ctx context.Context, rows []*row) ([]*row, error) {
+func (w *writer) settleTaken(ctx context.Context, rows []*row) ([]*row, error) {
 	look, numbers := w.withNumbers("look", rows)
 	answer, err := look.queryOne(ctx, w.tx, 1, numbers...)
 	switch {
@@ -99,7 +99,7 @@ func (w *writer) settleArchived(ctx context.Context, rows []*row) ([]*row, error
 	case answer[0] == "free":
 		return rows, nil
 	case answer[0] == "taken":
-		return w.find(ctx, "find_archived", rows)
+		return w.find(ctx, "find", rows)
 	}
 	return nil, fmt.Errorf("%w, not %s; add charset=utf8mb4 to the DSN", ErrCharacterSet, answer[0])
 }
@@ -109,11 +109,11 @@ func needsList(rows []*row) bool { return len(rows) > 1 || rows[0].hasID() }
 // insert settles the rows that it writes.
 func (w *writer) insert(ctx context.Context, rows []*row) error {
 	if !needsList(rows) {
-		parameters := rows[0].parameters(w.dialect)
-		if w.dialect == Postgres {
-			parameters = append(parameters, w.toLock)
+		name, parameters := "insert", rows[0].parameters(w.dialect)
+		if w.toLock != "" {
+			name, parameters = "lock_and_insert", append([]any{w.toLock}, parameters...)
 		}
-		isWritten, err := w.named["insert"].exec(ctx, w.tx, parameters...)
+		isWritten, err := w.named[name].exec(ctx, w.tx, parameters...)
 		if isWritten {
 			w.holders[rows[0][colNo]] = rows[0]
 		}

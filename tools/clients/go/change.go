@@ -55,49 +55,66 @@ func (o *Outbox) change(ctx context.Context, tx Executor, eventNo string, when *
 	if err := checkQuerier(tx); err != nil {
 		return "", err
 	}
-	var offset, due any
+	change := o.changeByNumber
+	if o.dialect.isMySQL() {
+		change = o.changeByID
+	}
+	state, err := change(ctx, tx, eventNo, when)
+	switch {
+	case err != nil:
+		return "", err
+	case state != "cancelled":
+		return state, nil
+	case when == nil:
+		return Done, nil
+	}
+	return TooLate, nil
+}
+
+func (o *Outbox) changeByNumber(ctx context.Context, tx Executor, eventNo string, when *Event) (ChangeResult, error) {
 	name, values := "cancel", []any{eventNo}
-	if o.dialect.isMySQL() || when != nil {
+	if when != nil {
 		store, err := o.readClock(ctx, tx)
 		if err != nil {
 			return "", err
 		}
-		_, seconds := store.now.In(store.zone).Zone()
-		offset = strconv.FormatInt(int64(seconds)*1e6, 10)
-		if when != nil {
-			due = store.due(when)
-			name, values = "reschedule", []any{due, eventNo}
-		}
+		name, values = "reschedule", []any{store.due(when), eventNo}
 	}
-	if o.dialect.isMySQL() {
-		values = append(append([]any{offset}, values...), offset)
+	if isChanged, err := o.named[name].exec(ctx, tx, values...); err != nil || isChanged {
+		return Done, err
 	}
-	if isChanged, err := o.named[name].exec(ctx, tx, values...); err != nil {
-		return "", err
-	} else if isChanged {
-		return Done, nil
-	}
-	return o.whyUnchanged(ctx, tx, eventNo, offset, due)
+	found, err := o.named["why_unchanged"].query(ctx, tx, 1, eventNo, eventNo)
+	return firstState(found), err
 }
 
-func (o *Outbox) whyUnchanged(ctx context.Context, tx Executor, eventNo string, offset, due any) (ChangeResult, error) {
-	var found []row
-	var err error
-	if o.dialect.isMySQL() {
-		found, err = o.named["why_unchanged_latest"].query(ctx, tx, 1, offset, due, eventNo)
+// changeByID is for MySQL, where an UPDATE by a number that is missing would lock a gap.
+func (o *Outbox) changeByID(ctx context.Context, tx Executor, eventNo string, when *Event) (ChangeResult, error) {
+	found, err := o.named["why_unchanged"].query(ctx, tx, 2, eventNo, eventNo)
+	if err != nil || len(found) == 0 || found[0][1] == "" {
+		return firstState(found), err
 	}
-	if err == nil && len(found) == 0 {
-		found, err = o.named["why_unchanged"].query(ctx, tx, 1, eventNo, eventNo)
-	}
-	switch {
-	case err != nil:
+	store, err := o.readClock(ctx, tx)
+	if err != nil {
 		return "", err
-	case len(found) == 0:
-		return Unknown, nil
-	case found[0][0] != "cancelled":
-		return ChangeResult(found[0][0]), nil
-	case due == nil:
-		return Done, nil
 	}
-	return TooLate, nil
+	_, seconds := store.now.In(store.zone).Zone()
+	id, offset := found[0][1], strconv.FormatInt(int64(seconds)*1e6, 10)
+	var due any
+	name, values := "cancel", []any{offset, id, eventNo, offset}
+	if when != nil {
+		due = store.due(when)
+		name, values = "reschedule", []any{offset, due, id, eventNo, offset}
+	}
+	if isChanged, err := o.named[name].exec(ctx, tx, values...); err != nil || isChanged {
+		return Done, err
+	}
+	latest, err := o.named["why_unchanged_latest"].query(ctx, tx, 1, offset, due, id)
+	return firstState(append(latest, found...)), err
+}
+
+func firstState(rows []row) ChangeResult {
+	if len(rows) == 0 {
+		return Unknown
+	}
+	return ChangeResult(rows[0][0])
 }

@@ -122,15 +122,15 @@ func explain(err error) error {
 		return nil
 	}
 	var postgres interface{ SQLState() string }
-	text := err.Error()
-	switch mysqlNumber(err) {
-	case mysqlNoSuchTable, mysqlTableDenied, mysqlColumnDenied:
-		if strings.Contains(text, "waybill_lock") {
-			return noTablesError{lockAdvice, err}
-		}
+	text, number, state := err.Error(), mysqlNumber(err), ""
+	if errors.As(err, &postgres) {
+		state = postgres.SQLState()
 	}
-	missing := mysqlNumber(err) == mysqlNoSuchTable || strings.Contains(text, "no such table") ||
-		errors.As(err, &postgres) && postgres.SQLState() == "42P01"
+	missing := number == mysqlNoSuchTable || state == "42P01" || strings.Contains(text, "no such table")
+	denied := number == mysqlTableDenied || number == mysqlColumnDenied || state == "42501"
+	if (missing || denied) && strings.Contains(text, "waybill_lock") {
+		return noTablesError{lockAdvice, err}
+	}
 	// The missing table could also be one that a trigger of the caller's writes to.
 	for _, prefix := range tablePrefixes {
 		if missing && strings.Contains(text, prefix) {

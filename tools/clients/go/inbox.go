@@ -46,7 +46,12 @@ func (i *Inbox) ConsumeEventOnce(ctx context.Context, tx Executor, consumer stri
 	}
 	// A number that was recorded without any origin may have been this very event.
 	origins, err := i.origins.query(ctx, tx, 1, consumer, prefix+strings.Repeat("0", 16), prefix+strings.Repeat("f", 16))
-	return err == nil && len(origins) > 1, err
+	if err != nil || len(origins) > 1 {
+		return err == nil, err
+	}
+	// The snapshot that lacks the number can't show its origin either.
+	number, err := i.origins.query(ctx, tx, 1, consumer, event.No, event.No)
+	return err == nil && len(number) == 0, err
 }
 
 // ConsumeOnce is [Inbox.ConsumeEventOnce] for a number alone, which stands for its events in all stores.

@@ -7,23 +7,23 @@ import (
 	"strings"
 )
 
-const noNames = "[]"
-
-// lock locks the rows' aggregates. It returns those that are left to PostgreSQL's statement insert, as a JSON array.
+// lock locks the rows' aggregates. It returns the name of one that is left to PostgreSQL's statement lock_and_insert.
 func (o *Outbox) lock(ctx context.Context, tx Executor, rows []row) (string, error) {
 	if o.options.DisableLockAggregates || o.dialect == SQLite || len(rows) == 0 {
-		return noNames, nil
+		return "", nil
 	}
 	names := aggregateNames(rows)
 	if o.dialect.isMySQL() {
-		return noNames, o.lockOnMySQL(ctx, tx, names)
+		return "", o.lockOnMySQL(ctx, tx, names)
+	}
+	if len(rows) == 1 && !rows[0].hasID() && o.options.NewID == nil {
+		return names[0].(string), nil
 	}
 	array, err := json.Marshal(names)
-	if err != nil || len(rows) == 1 && !rows[0].hasID() && o.options.NewID == nil {
-		return string(array), err
+	if err == nil {
+		_, err = o.named["lock"].exec(ctx, tx, string(array))
 	}
-	_, err = o.named["lock"].queryOne(ctx, tx, 1, string(array))
-	return noNames, err
+	return "", err
 }
 
 func (o *Outbox) lockOnMySQL(ctx context.Context, tx Executor, names []any) error {

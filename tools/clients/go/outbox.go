@@ -68,6 +68,8 @@ func (o *Outbox) Prepare(ctx context.Context, db *sql.DB) (*Outbox, error) {
 		if !o.options.DisableLockAggregates {
 			names = append(names, "lock")
 		}
+	} else if o.dialect == Postgres && !o.options.DisableLockAggregates {
+		names = []string{"lock_and_insert"}
 	}
 	for i, name := range names {
 		s := result.named[name]

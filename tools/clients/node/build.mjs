@@ -19,7 +19,8 @@ function markResults(dialect, sql, names) {
   let depth = 0;
   // In the outline, only the commas and keywords of the outermost query are left.
   const outline = sql.replace(/./g, (c) => ((depth += Number(c === "(") - Number(c === ")")) > 0 ? "_" : c));
-  const lists = sql.startsWith("INSERT") ? /(?<=RETURNING ).*/g : /(?<=SELECT ).*?(?= FROM |$)/g;
+  const isWrite = /\b(INSERT|UPDATE) /.test(outline);
+  const lists = isWrite ? /(?<=RETURNING ).*/g : /(?<=SELECT ).*?(?= FROM |$)/g;
   for (const { 0: list, index } of [...outline.matchAll(lists)].reverse()) {
     const columns = [...list.matchAll(/[^,]+/g)].map((part, place) => {
       const text = sql.slice(index + part.index, index + part.index + part[0].length).trim();

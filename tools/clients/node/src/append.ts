@@ -49,20 +49,20 @@ export function* appendAll(dialect: Dialect, list: Iterable<EventDraft>, setting
   });
 }
 
-/** Locks the aggregates, and returns those that are left to PostgreSQL's `insert`. */
-function* lock(dialect: Dialect, rows: Row[], { lockAggregates, nextId }: Settings): Steps<string[]> {
-  if (!lockAggregates || dialect === "sqlite" || rows.length === 0) return [];
+/** Locks the aggregates, and returns the name of one that is left to PostgreSQL's `lock_and_insert`. */
+function* lock(dialect: Dialect, rows: Row[], { lockAggregates, nextId }: Settings): Steps<string | undefined> {
+  if (!lockAggregates || dialect === "sqlite" || rows.length === 0) return undefined;
   // Every writer locks in the order of UTF-8's bytes, which is not that of JavaScript's strings.
   const names = [...new Set(rows.map((row) => `${row.aggregate_type}/${row.aggregate_id}`))]
     .map((name) => Buffer.from(name)).sort((a, b) => a.compare(b)).map((bytes) => bytes.toString());
   if (dialect === "mysql") {
     for (let at = 0; at < names.length; at += BATCH_ROWS) yield lockNames(names.slice(at, at + BATCH_ROWS));
   } else if (rows.length === 1 && rows[0]?.id === null && !nextId) {
-    return names;
+    return names[0];
   } else {
     yield fixed(dialect, "lock", [JSON.stringify(names)]);
   }
-  return [];
+  return undefined;
 }
 
 /** Returns a row of this call as the statement `find` would. */
@@ -121,11 +121,11 @@ function batchesOf(rows: Iterable<Row>): Row[][] {
 }
 
 /** Writes each event of the batch, or finds the holder of its number. */
-function* write(dialect: Dialect, batch: Row[], holders: Holders, toLock: string[]): Steps<void> {
-  const isAnyArchived = dialect === "mysql" && (yield* look(batch));
+function* write(dialect: Dialect, batch: Row[], holders: Holders, toLock?: string): Steps<void> {
+  const isAnyTaken = dialect === "mysql" && (yield* look(batch));
   // On MySQL the question follows `look`, whose answer brings the state of the transaction with it.
   if (dialect === "mysql" && !(yield IN_TRANSACTION)) throw noTransaction();
-  let left = isAnyArchived ? yield* find(dialect, "find_archived", batch, holders) : batch;
+  let left = isAnyTaken ? yield* find(dialect, "find", batch, holders) : batch;
   for (let rounds = 0; left.length > 0;) {
     const tried = left;
     const { unwritten, clash } = yield* insert(dialect, tried, toLock);
@@ -169,7 +169,7 @@ function* find(dialect: Dialect, name: Name, rows: Row[], holders: Holders): Ste
 }
 
 /** `clash` is the driver's error if a key has refused all rows. */
-function* insert(dialect: Dialect, rows: Row[], toLock: string[]): Steps<{ unwritten: Row[]; clash?: Error }> {
+function* insert(dialect: Dialect, rows: Row[], toLock?: string): Steps<{ unwritten: Row[]; clash?: Error }> {
   const [first] = rows as [Row];
   const isList = rows.length > 1 || first.id !== null;
   try {

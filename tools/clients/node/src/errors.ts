@@ -98,7 +98,7 @@ export function driverError(error: unknown): { code: string; message: string } {
 /** Returns an error that names the remedy if tables are missing or the lock is denied, and otherwise the same error. */
 export function explained(error: unknown): unknown {
   const { code, message } = driverError(error);
-  if (["1146", "1142", "1143"].includes(code) && message.includes("waybill_lock")) {
+  if (["1146", "1142", "1143", "42P01", "42501"].includes(code) && message.includes("waybill_lock")) {
     const text = "cannot lock the aggregate in the table waybill_lock. If the database has no waybill tables, or " +
       "lacks this one, run `waybill init`. The user needs `GRANT SELECT, INSERT, UPDATE ON waybill_lock`. To append " +
       "without the lock, set lockAggregates to false";

@@ -126,12 +126,12 @@ function answerOf(statement: Statement, result: unknown): unknown {
   const inner = isMysqlPair ? first : result;
   const members = (inner ?? {}) as Record<string, unknown>;
   const rows = members.rows ?? inner;
-  const isInsert = statement.sql.startsWith("INSERT");
   if (statement.columns.length > 0 && Array.isArray(rows) && !Array.isArray(rows[0])) {
     // If a list was written whole, its rows say no more than their count.
-    return isInsert && rows.length === statement.size ? rows.length : unmarked(statement, rows);
+    const isWritten = statement.sql.startsWith("INSERT") && rows.length === statement.size;
+    return isWritten ? rows.length : unmarked(statement, rows);
   }
-  if (!isInsert && !statement.sql.startsWith("UPDATE")) {
+  if (statement.columns.length > 0 && !statement.sql.startsWith("INSERT")) {
     throw new TypeError("the query function must return the rows of a SELECT as an array of objects");
   }
   const count = members.rowCount ?? members.affectedRows ?? members.changes ?? members.numAffectedRows ??

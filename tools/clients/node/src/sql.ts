@@ -4,7 +4,7 @@ import { STATEMENTS } from "./sql.generated";
 
 export type Dialect = keyof typeof STATEMENTS;
 export type Values = (string | null)[];
-export type Name = keyof typeof STATEMENTS.mysql;
+export type Name = keyof typeof STATEMENTS.mysql | keyof typeof STATEMENTS.postgres;
 
 /** A statement. Its answer is its rows, or for an INSERT or UPDATE perhaps the number of changed rows. */
 export interface Statement {
@@ -66,7 +66,8 @@ export function fixed(dialect: Dialect, name: Name, values: Values = []): Statem
 /** Returns a statement that is asked about the numbers of some events. */
 export function aboutNumbers(dialect: Dialect, name: Name, rows: Row[]): Statement {
   const numbers = rows.map((row) => row.event_no);
-  return statement(dialect, name, name === "find" ? numbers.concat(numbers) : numbers, rows.length, [], []);
+  const values = name === "find_latest" ? numbers : numbers.concat(numbers);
+  return statement(dialect, name, values, rows.length, [], []);
 }
 
 /** Returns the statement that locks aggregates on MySQL. */
@@ -74,16 +75,15 @@ export function lockNames(names: string[]): Statement {
   return statement("mysql", "lock", names, names.length, [], []);
 }
 
-/** Returns the INSERT of one event without an id. On PostgreSQL it first locks the aggregates `toLock`. */
-export function insertOne(dialect: Dialect, row: Row, toLock: string[]): Statement {
+/** Returns the INSERT of one event without an id. On PostgreSQL it first locks the aggregate `toLock`, if there is one. */
+export function insertOne(dialect: Dialect, row: Row, toLock?: string): Statement {
   const values = [
     row.event_no, row.aggregate_type, row.aggregate_id, row.event_type, row.event_version, row.event_source,
     row.publish_channel, row.topic, row.routing_key, row.event_payload, row.event_headers, row.trace_id, row.remark,
     row.max_retry_count, row.next_retry_time,
   ];
   if (dialect !== "mysql") values.push(row.event_no);
-  if (dialect === "postgres") values.push(JSON.stringify(toLock));
-  return fixed(dialect, "insert", values);
+  return toLock ? fixed(dialect, "lock_and_insert", [toLock, ...values]) : fixed(dialect, "insert", values);
 }
 
 export function insertList(dialect: Dialect, rows: Row[]): Statement {

@@ -27,7 +27,9 @@ export function* consumeOnce(dialect: Dialect, name: string, event: EventIdentit
   if (isNewNumber) return true;
   // A number that was recorded without any origin may have been this very event.
   const range = [prefix + "0".repeat(16), prefix + "f".repeat(16)];
-  return ((yield fixed(dialect, "origins", [consumer, ...range])) as unknown[]).length > 1;
+  if (((yield fixed(dialect, "origins", [consumer, ...range])) as unknown[]).length > 1) return true;
+  // The snapshot that lacks the number can't show its origin either.
+  return ((yield fixed(dialect, "origins", [consumer, no, no])) as unknown[]).length === 0;
 }
 
 function fnv1a(text: string): string {

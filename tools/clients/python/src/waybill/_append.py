@@ -58,10 +58,10 @@ def append_all(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> 
     return results
 
 
-def _lock(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps[str]:
-    """Locks the aggregates. Returns those that are left to PostgreSQL's `insert`, as a JSON array."""
+def _lock(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps[str | None]:
+    """Locks the aggregates. Returns the name of one that is left to PostgreSQL's `lock_and_insert`."""
     if not outbox.lock_aggregates or link.dialect == "sqlite" or not rows:
-        return "[]"
+        return None
     # The order of code points is that of UTF-8's bytes, in which every writer locks.
     names = sorted({f"{row[1]}/{row[2]}" for row in rows})
     if link.dialect in _MYSQL:
@@ -69,10 +69,10 @@ def _lock(link: BaseLink, outbox: OutboxOptions, rows: list[list[Any]]) -> Steps
             some = names[first : first + _BATCH_ROWS]
             yield link.sql("lock", len(some)), some
     elif len(rows) == 1 and rows[0][ID] is None and not outbox.id_generator:
-        return json.dumps(names)
+        return names[0]
     else:
         yield link.sql("lock"), [json.dumps(names)]
-    return "[]"
+    return None
 
 
 def _as_found(written: Row, now: str | None) -> Row:
@@ -124,11 +124,11 @@ def _batches(rows: list[Row]) -> Iterator[list[Row]]:
         yield batch
 
 
-def _write(link: BaseLink, batch: list[Row], holders: Holders, to_lock: str) -> Steps[None]:
+def _write(link: BaseLink, batch: list[Row], holders: Holders, to_lock: str | None) -> Steps[None]:
     """Settles every number of the batch, or raises."""
     left = batch
-    if link.dialect in _MYSQL and (yield from _is_any_archived(link, batch)):
-        left = yield from _find(link, "find_archived", left, holders)
+    if link.dialect in _MYSQL and (yield from _is_any_taken(link, batch)):
+        left = yield from _find(link, "find", left, holders)
     rounds = 0
     while left:
         tried = left
@@ -154,8 +154,8 @@ def _write(link: BaseLink, batch: list[Row], holders: Holders, to_lock: str) -> 
                 )
 
 
-def _is_any_archived(link: BaseLink, rows: list[Row]) -> Steps[bool]:
-    [(state,)] = yield link.sql("look", len(rows)), [row[0] for row in rows]
+def _is_any_taken(link: BaseLink, rows: list[Row]) -> Steps[bool]:
+    [(state,)] = yield link.sql("look", len(rows)), [row[0] for row in rows] * 2
     if state not in ("free", "taken"):
         raise WaybillError(f"the connection's character set is {state}, which would damage text; connect with utf8mb4")
     return bool(state == "taken")
@@ -193,14 +193,15 @@ def _insert_list(link: BaseLink, rows: list[Row]) -> tuple[str, Row]:
     return link.sql("insert_list", len(rows), columns, shared), parameters
 
 
-def _insert(link: BaseLink, rows: list[Row], holders: Holders, to_lock: str) -> Steps[Exception | None]:
+def _insert(link: BaseLink, rows: list[Row], holders: Holders, to_lock: str | None) -> Steps[Exception | None]:
     """Settles the rows that were written. Returns the driver's error if a key refused them all."""
     is_mysql, first = link.dialect in _MYSQL, rows[0]
     is_list = len(rows) > 1 or first[ID] is not None
     try:
         if not is_list:
-            further = [] if is_mysql else [first[0], to_lock] if link.dialect == "postgres" else [first[0]]
-            changed = yield link.sql("insert"), [*first[:ID], *further]
+            values = first[:ID] if is_mysql else [*first[:ID], first[0]]
+            name, values = ("lock_and_insert", [to_lock, *values]) if to_lock else ("insert", values)
+            changed = yield link.sql(name), values
             written = rows if is_mysql or changed else []
         elif link.dialect == "postgres":
             numbers = {number for (number,) in (yield _insert_list(link, rows))}

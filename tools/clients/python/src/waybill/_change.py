@@ -19,21 +19,37 @@ def reschedule(
     return _change(link, text("event_no", event_no, 64), _time.checked_due(delay, not_before))
 
 
-def _change(link: BaseLink, event_no: str, when: timedelta | datetime | None) -> Steps[ChangeResult]:
+def _change(link: BaseLink, no: str, when: timedelta | datetime | None) -> Steps[ChangeResult]:
     """Moves the event to `when`, or cancels it if that is None."""
     yield from require_transaction(link)
-    is_mysql = link.dialect in ("mysql", "mariadb")
-    due = offset = None
-    if is_mysql or when is not None:
-        [(now, zone)] = yield link.sql("clock"), None
-        offset = str(int(_time.to_store(timedelta(), now, zone)) - int(now))
-        due = None if when is None else _time.to_store(when, now, zone)
-    name, values = ("cancel", [event_no]) if due is None else ("reschedule", [due, event_no])
-    if (yield link.sql(name), [offset, *values, offset] if is_mysql else values):
-        return ChangeResult.DONE
-    found = (yield link.sql("why_unchanged_latest"), [offset, due, event_no]) if is_mysql else []
-    found = found or (yield link.sql("why_unchanged"), [event_no, event_no])
-    state = found[0][0] if found else "unknown"
+    state = yield from (_change_by_id if link.dialect in ("mysql", "mariadb") else _change_by_number)(link, no, when)
     if state == "cancelled":
-        return ChangeResult.DONE if due is None else ChangeResult.TOO_LATE
+        return ChangeResult.DONE if when is None else ChangeResult.TOO_LATE
     return ChangeResult(state)
+
+
+def _change_by_number(link: BaseLink, no: str, when: timedelta | datetime | None) -> Steps[str]:
+    name, values = "cancel", [no]
+    if when is not None:
+        [clock] = yield link.sql("clock"), None
+        name, values = "reschedule", [_time.to_store(when, *clock), no]
+    if (yield link.sql(name), values):
+        return "done"
+    found = yield link.sql("why_unchanged"), [no, no]
+    return str(found[0][0]) if found else "unknown"
+
+
+def _change_by_id(link: BaseLink, no: str, when: timedelta | datetime | None) -> Steps[str]:
+    """On MySQL, an UPDATE by a number that is missing would lock a gap."""
+    found = yield link.sql("why_unchanged"), [no, no]
+    state, event_id = found[0] if found else ("unknown", None)
+    if event_id is None:
+        return str(state)
+    [(now, zone)] = yield link.sql("clock"), None
+    offset = str(int(_time.to_store(timedelta(), now, zone)) - int(now))
+    due = None if when is None else _time.to_store(when, now, zone)
+    name, values = ("cancel", [event_id]) if due is None else ("reschedule", [due, event_id])
+    if (yield link.sql(name), [offset, *values, no, offset]):
+        return "done"
+    latest = yield link.sql("why_unchanged_latest"), [offset, due, event_id]
+    return str(latest[0][0] if latest else state)

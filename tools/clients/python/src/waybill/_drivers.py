@@ -27,7 +27,8 @@ def _plain(rows: Iterable[Any]) -> list[Row]:
 
 
 def _has_rows(sql: str) -> bool:
-    return sql.startswith("SELECT") or sql.endswith("RETURNING event_no")
+    """A statement may begin with a comment for MariaDB."""
+    return sql.startswith("SELECT") or "*/ SELECT" in sql[:100] or sql.endswith("RETURNING event_no")
 
 
 def _changed(count: int) -> int:

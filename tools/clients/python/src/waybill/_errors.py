@@ -13,7 +13,7 @@ class NoTransactionError(WaybillError):
 
 
 class NoTablesError(WaybillError):
-    """The database lacks Waybill's tables, or the user may not write to MySQL's `waybill_lock`."""
+    """The database lacks Waybill's tables, or the user may not write to `waybill_lock`."""
 
 
 class InvalidEventError(WaybillError, ValueError):

@@ -18,7 +18,8 @@ from ._types import ReceivedEvent, StoredEvent
 T = TypeVar("T")
 Steps = Generator[tuple[str, Row | None], Any, T]
 
-_NO_SUCH_TABLE, _TABLE_DENIED, _COLUMN_DENIED = 1146, 1142, 1143
+# MySQL's numbers, and PostgreSQL's SQLSTATE.
+_NO_SUCH_TABLE, _DENIED = (1146, "42P01"), (1142, 1143, "42501")
 
 
 def native_error(error: Exception) -> tuple[object, str]:
@@ -32,13 +33,13 @@ def native_error(error: Exception) -> tuple[object, str]:
 
 def raise_if_no_tables(error: Exception) -> None:
     code, message = native_error(error)
-    if code in (_NO_SUCH_TABLE, _TABLE_DENIED, _COLUMN_DENIED) and "waybill_lock" in message:
+    if code in _NO_SUCH_TABLE + _DENIED and "waybill_lock" in message:
         raise NoTablesError(
             "cannot lock the aggregate in the table waybill_lock. If the database has no waybill tables, or lacks this "
             "one, run `waybill init` or the migrations of waybill.django. The user needs `GRANT SELECT, INSERT, UPDATE "
             "ON waybill_lock`. To append without the lock, pass lock_aggregates=False"
         ) from error
-    missing = code in (_NO_SUCH_TABLE, "42P01") or message.startswith("no such table")
+    missing = code in _NO_SUCH_TABLE or message.startswith("no such table")
     if missing and re.search("biz_outbox_event|biz_event_inbox|waybill_", message):
         raise NoTablesError(
             "the database has no waybill tables; create them with `waybill init`, "
@@ -78,7 +79,10 @@ def consume_once(link: BaseLink, consumer: str, event_no: str, origin: str | Non
     if not (yield link.sql("consume"), (consumer, prefix + _fnv1a(origin))):
         return False
     # A number that was recorded without any origin may have been this very event.
-    return is_new_number or len((yield link.sql("origins"), (consumer, prefix + "0" * 16, prefix + "f" * 16))) > 1
+    if is_new_number or len((yield link.sql("origins"), (consumer, prefix + "0" * 16, prefix + "f" * 16))) > 1:
+        return True
+    # The snapshot that lacks the number can't show its origin either.
+    return not (yield link.sql("origins"), (consumer, event_no, event_no))
 
 
 def create_schema(link: BaseLink, preset: Preset) -> Steps[None]:

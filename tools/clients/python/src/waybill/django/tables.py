@@ -28,7 +28,7 @@ def create_if_absent(connection: BaseDatabaseWrapper) -> set[str]:
     if connection.vendor not in DIALECTS:
         return set()
     script = "\n".join(schema_statements(DIALECTS[connection.vendor]))
-    wanted = set(re.findall(r"^CREATE TABLE (?:IF NOT EXISTS )?(\w+)", script, re.MULTILINE))
+    wanted = set(re.findall(r"^CREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?(\w+)", script, re.MULTILINE))
     missing = wanted - set(connection.introspection.table_names())
     if missing != wanted:
         return missing - {_LOCK_TABLE}
@@ -38,14 +38,15 @@ def create_if_absent(connection: BaseDatabaseWrapper) -> set[str]:
 
 
 def _create_lock_table(link: BaseLink) -> Steps[None]:
+    """Runs the table's statements, which also add its spacer rows or grant it to the writers of the outbox."""
     for sql in schema_statements(link.dialect):
-        if re.search(rf"^CREATE TABLE (IF NOT EXISTS )?{_LOCK_TABLE}\b", sql, re.MULTILINE):
+        if _LOCK_TABLE in sql and "waybill_append" not in sql:
             yield sql, None
 
 
 def add_lock_table(connection: BaseDatabaseWrapper) -> None:
-    """Creates the table in which `append` locks aggregates on MySQL and MariaDB, if the store lacks it."""
-    if connection.vendor == "mysql" and _LOCK_TABLE not in connection.introspection.table_names():
+    """Creates the table in which `append` locks aggregates on a server, if the store lacks it."""
+    if connection.vendor in ("mysql", "postgresql") and _LOCK_TABLE not in connection.introspection.table_names():
         run(connection, _create_lock_table)
 
 

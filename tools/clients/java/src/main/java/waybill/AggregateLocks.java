@@ -9,8 +9,6 @@ import java.util.List;
 
 /** Makes the transactions of one aggregate take turns, so that its events get their ids in commit order. */
 final class AggregateLocks {
-    static final String NONE = "[]";
-
     private static final int MOST_NAMES = 1000;
     /** Every writer locks in the order of UTF-8's bytes, which is not that of Java's strings. */
     private static final Comparator<String> ORDER =
@@ -19,10 +17,10 @@ final class AggregateLocks {
     private AggregateLocks() {
     }
 
-    /** Locks the rows' aggregates. Returns those that are left to PostgreSQL's {@code insert}, as a JSON array. */
+    /** Locks the rows' aggregates. Returns the name of one that is left to {@code lock_and_insert}, or null. */
     static String take(Session session, List<Row> rows, boolean hasGenerator) throws SQLException {
         Dialect dialect = session.dialect();
-        if (dialect == Dialect.SQLITE || rows.isEmpty()) return NONE;
+        if (dialect == Dialect.SQLITE || rows.isEmpty()) return null;
         List<String> names = rows.stream().map(row -> row.content.aggregateType() + "/" + row.content.aggregateId())
                 .distinct().sorted(ORDER).toList();
         if (dialect.isMysql()) {
@@ -31,12 +29,10 @@ final class AggregateLocks {
                 String values = String.join(", ", Collections.nCopies(some.size(), dialect.parameter("name")));
                 session.change(dialect.sql("lock").replace("{names}", values), some.toArray(String[]::new));
             }
-            return NONE;
+            return null;
         }
-        String array = JsonWriter.write(names);
-        boolean isDruid = session.isPostgresOnDruid();
-        if (rows.size() == 1 && rows.get(0).id == null && !hasGenerator && !isDruid) return array;
-        session.query(dialect.sql(isDruid ? "lock_pooled" : "lock"), array);
-        return NONE;
+        if (rows.size() == 1 && rows.get(0).id == null && !hasGenerator) return names.get(0);
+        session.change(dialect.sql("lock"), JsonWriter.write(names));
+        return null;
     }
 }

@@ -3,7 +3,6 @@ package waybill;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
@@ -37,22 +36,38 @@ record Change(String eventNo, Duration delay, Instant notBefore) {
     }
 
     ChangeResult run(Session session) throws SQLException {
-        Dialect dialect = session.dialect();
-        StoreClock clock = dialect.isMysql() || !isCancel() ? StoreClock.read(session) : null;
-        String due = isCancel() ? null : clock.toStored(due(clock.now()));
-        List<String> values = new ArrayList<>(isCancel() ? List.of(eventNo) : List.of(due, eventNo));
-        if (dialect.isMysql()) {
-            values.add(0, clock.offset());
-            values.add(clock.offset());
-        }
-        if (session.change(dialect.sql(isCancel() ? "cancel" : "reschedule"), values.toArray(String[]::new))) {
-            return ChangeResult.DONE;
-        }
-        List<String[]> found = dialect.isMysql()
-                ? session.query(dialect.sql("why_unchanged_latest"), clock.offset(), due, eventNo) : List.of();
-        if (found.isEmpty()) found = session.query(dialect.sql("why_unchanged"), eventNo, eventNo);
-        String state = found.isEmpty() ? "unknown" : found.get(0)[0];
+        String state = session.dialect().isMysql() ? changeById(session) : changeByNumber(session);
         if ("cancelled".equals(state)) return isCancel() ? ChangeResult.DONE : ChangeResult.TOO_LATE;
         return ChangeResult.valueOf(state.toUpperCase(Locale.ROOT));
+    }
+
+    private String changeByNumber(Session session) throws SQLException {
+        Dialect dialect = session.dialect();
+        boolean isChanged = isCancel() ? session.change(dialect.sql("cancel"), eventNo)
+                : session.change(dialect.sql("reschedule"), storedDue(StoreClock.read(session)), eventNo);
+        if (isChanged) return "done";
+        List<String[]> found = session.query(dialect.sql("why_unchanged"), eventNo, eventNo);
+        return found.isEmpty() ? "unknown" : found.get(0)[0];
+    }
+
+    /** On MySQL, an UPDATE by a number that is missing would lock a gap. */
+    private String changeById(Session session) throws SQLException {
+        Dialect dialect = session.dialect();
+        List<String[]> found = session.query(dialect.sql("why_unchanged"), eventNo, eventNo);
+        if (found.isEmpty()) return "unknown";
+        String id = found.get(0)[1];
+        if (id == null) return found.get(0)[0];
+        StoreClock clock = StoreClock.read(session);
+        String offset = clock.offset();
+        String due = isCancel() ? null : storedDue(clock);
+        boolean isChanged = isCancel() ? session.change(dialect.sql("cancel"), offset, id, eventNo, offset)
+                : session.change(dialect.sql("reschedule"), offset, due, id, eventNo, offset);
+        if (isChanged) return "done";
+        List<String[]> latest = session.query(dialect.sql("why_unchanged_latest"), offset, due, id);
+        return (latest.isEmpty() ? found : latest).get(0)[0];
+    }
+
+    private String storedDue(StoreClock clock) {
+        return clock.toStored(due(clock.now()));
     }
 }

@@ -13,12 +13,16 @@ import java.util.stream.Collectors;
 
 /** The databases that Waybill runs on. MySQL and MariaDB differ only in their schema. */
 public enum Dialect {
-    SQLITE("sqlite"), MYSQL("mysql"), MARIADB("mysql"), POSTGRES("postgres");
+    SQLITE("sqlite", ""), MYSQL("mysql", "transaction_isolation"), MARIADB("mysql", "tx_isolation"),
+    POSTGRES("postgres", "");
 
     private final Map<String, String> statements;
 
-    Dialect(String family) {
+    /** Resolves the comments by which the statement {@code look} adapts to the server: Druid's wall refuses them. */
+    Dialect(String family, String isolationVariable) {
         statements = resource("statements.txt").lines().filter(line -> line.startsWith(family + "."))
+                .map(line -> line.replaceFirst("/\\*!80000 AND @@transaction_isolation (.*?)\\*/ /\\*M!.*?\\*/",
+                        "AND @@" + isolationVariable + " $1"))
                 .map(line -> line.substring(family.length() + 1).split("=", 2))
                 .collect(Collectors.toUnmodifiableMap(parts -> parts[0], parts -> parts[1]));
     }

@@ -37,8 +37,11 @@ public final class Inbox {
         String prefix = new String(start, 0, start.length) + "~" + fnv1a(eventNo);
         if (!session.change(insert, consumer, prefix + fnv1a(origin))) return false;
         // A number that was recorded without any origin may have been this very event.
-        return isNewNumber || session.query(session.dialect().sql("origins"), consumer, prefix + "0".repeat(16),
-                prefix + "f".repeat(16)).size() > 1;
+        String origins = session.dialect().sql("origins");
+        return isNewNumber
+                || session.query(origins, consumer, prefix + "0".repeat(16), prefix + "f".repeat(16)).size() > 1
+                // The snapshot that lacks the number can't show its origin either.
+                || session.query(origins, consumer, eventNo, eventNo).isEmpty();
     }
 
     private static String fnv1a(String text) {

@@ -4,8 +4,8 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 
 /**
- * Says that Waybill's tables were never created, or that the user may not write to MySQL's {@code waybill_lock}. The
- * cause is the driver's exception, whose codes this one has.
+ * Says that Waybill's tables were never created, or that the user may not write to {@code waybill_lock}. The cause
+ * is the driver's exception, whose codes this one has.
  */
 public final class MissingTablesException extends SQLNonTransientException {
     static final String NO_TABLES =

@@ -87,7 +87,7 @@ public final class Outbox {
     public List<AppendResult> appendAll(Connection connection, List<Event> events) throws SQLException {
         List<Row> rows = maker.rowsOf(events);
         Session session = Session.inTransaction(connection);
-        String toLock = locksAggregates ? AggregateLocks.take(session, rows, maker.ids() != null) : AggregateLocks.NONE;
+        String toLock = locksAggregates ? AggregateLocks.take(session, rows, maker.ids() != null) : null;
         maker.giveIds(rows);
         StoreClock clock = null;
         for (Row row : rows) {

@@ -18,7 +18,7 @@ import java.util.StringJoiner;
  * Writes rows, or finds the events that have their numbers. tools/clients/README.md has the steps.
  *
  * @param now the store's time as the table keeps it, or null if no row has a due time
- * @param toLock the JSON array of the aggregates that PostgreSQL's statement {@code insert} locks
+ * @param toLock the name of the aggregate that PostgreSQL's statement {@code lock_and_insert} locks, or null
  */
 record RowWriter(Session session, String now, String toLock) {
     private static final int MYSQL_DUPLICATE_KEY = 1062;
@@ -54,7 +54,7 @@ record RowWriter(Session session, String now, String toLock) {
 
     private void write(List<Row> batch) throws SQLException {
         boolean isMysql = session.dialect().isMysql();
-        List<Row> left = isMysql && isAnyArchived(batch) ? settle("find_archived", batch) : batch;
+        List<Row> left = isMysql && isAnyTaken(batch) ? settle("find", batch) : batch;
         int misses = 0;
         while (!left.isEmpty()) {
             List<Row> tried = left;
@@ -75,7 +75,7 @@ record RowWriter(Session session, String now, String toLock) {
         }
     }
 
-    private boolean isAnyArchived(List<Row> rows) throws SQLException {
+    private boolean isAnyTaken(List<Row> rows) throws SQLException {
         String state = session.queryNumbers("look", numbersOf(rows)).get(0)[0];
         if ("free".equals(state) || "taken".equals(state)) return "taken".equals(state);
         throw new SQLNonTransientException("the connection's character set is " + state
@@ -97,8 +97,7 @@ record RowWriter(Session session, String now, String toLock) {
 
     /** Settles the rows that get written. Returns the error if a unique key refused them all, and else null. */
     private SQLException insert(List<Row> rows) throws SQLException {
-        boolean isList = rows.size() > 1 || rows.get(0).id != null || session.isPooledSqlite()
-                || session.isPostgresOnDruid();
+        boolean isList = rows.size() > 1 || rows.get(0).id != null || session.isPooledSqlite();
         try {
             if (isList) {
                 insertList(rows);
@@ -119,16 +118,11 @@ record RowWriter(Session session, String now, String toLock) {
     }
 
     private void insertOne(Row row) throws SQLException {
-        String[] values = row.values();
-        int last = values.length - 1;
-        values[last] = row.content.eventNo();
-        Dialect dialect = session.dialect();
-        if (dialect.isMysql()) values = Arrays.copyOf(values, last);
-        if (dialect == Dialect.POSTGRES) {
-            values = Arrays.copyOf(values, last + 2);
-            values[last + 1] = toLock;
-        }
-        if (session.change(dialect.sql("insert"), values)) row.holder = Holder.written(row, now);
+        List<String> values = new ArrayList<>(Arrays.asList(row.values()).subList(0, Row.COLUMNS.size() - 1));
+        if (!session.dialect().isMysql()) values.add(row.content.eventNo());
+        if (toLock != null) values.add(0, toLock);
+        String sql = session.dialect().sql(toLock != null ? "lock_and_insert" : "insert");
+        if (session.change(sql, values.toArray(String[]::new))) row.holder = Holder.written(row, now);
     }
 
     private void insertList(List<Row> rows) throws SQLException {

@@ -12,9 +12,8 @@ import java.util.regex.Pattern;
 record Session(Connection connection, Dialect dialect) {
     private static final int MYSQL_NO_SUCH_TABLE = 1146;
     private static final List<Integer> MYSQL_MISSING_OR_DENIED = List.of(MYSQL_NO_SUCH_TABLE, 1142, 1143);
+    private static final List<String> POSTGRES_MISSING_OR_DENIED = List.of("42P01", "42501");
     private static final Pattern NUMBERS = Pattern.compile("{numbers}", Pattern.LITERAL);
-    /** Null if the application does not have Druid. */
-    private static final Class<?> DRUID = classNamed("com.alibaba.druid.pool.DruidPooledConnection");
 
     static Session inTransaction(Connection connection) throws SQLException {
         if (connection.getAutoCommit()) {
@@ -26,11 +25,6 @@ record Session(Connection connection, Dialect dialect) {
     /** A pool may parse what it runs, and Druid's wall filter refuses SQLite's ON CONFLICT. */
     boolean isPooledSqlite() {
         return dialect == Dialect.SQLITE && !SqliteStatements.serves(connection);
-    }
-
-    /** Druid's wall filter forbids functions that PostgreSQL's statements {@code lock} and {@code insert} call. */
-    boolean isPostgresOnDruid() throws SQLException {
-        return dialect == Dialect.POSTGRES && DRUID != null && connection.isWrapperFor(DRUID);
     }
 
     /** Returns whether the statement changed a row. */
@@ -83,22 +77,15 @@ record Session(Connection connection, Dialect dialect) {
         }
     }
 
-    private static Class<?> classNamed(String name) {
-        try {
-            return Class.forName(name, false, Session.class.getClassLoader());
-        } catch (ClassNotFoundException absent) {
-            return null;
-        }
-    }
-
     private static PreparedStatement bind(PreparedStatement statement, String... values) throws SQLException {
         for (int at = 0; at < values.length; at++) statement.setString(at + 1, values[at]);
         return statement;
     }
 
     private SQLException explained(SQLException error) {
-        if (dialect.isMysql() && MYSQL_MISSING_OR_DENIED.contains(error.getErrorCode())
-                && String.valueOf(error.getMessage()).contains("waybill_lock")) {
+        boolean isMissingOrDenied = dialect.isMysql() ? MYSQL_MISSING_OR_DENIED.contains(error.getErrorCode())
+                : POSTGRES_MISSING_OR_DENIED.contains(String.valueOf(error.getSQLState()));
+        if (isMissingOrDenied && String.valueOf(error.getMessage()).contains("waybill_lock")) {
             return new MissingTablesException(MissingTablesException.NO_LOCK, error);
         }
         boolean isMissing = switch (dialect) {
