@@ -229,6 +229,10 @@ ALTER TABLE biz_outbox_event ADD KEY idx_deleted_create_time (deleted, create_ti
 INSERT IGNORE INTO waybill_schema (version, name)
 VALUES (9, '0009_deleted_time');
 
+INSERT IGNORE INTO waybill_lock (name)
+WITH RECURSIVE step (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM step WHERE n < 63)
+SELECT UNHEX(RPAD(LPAD(HEX(64 * a.n + b.n), 3, '0'), 32, '0')) FROM step AS a, step AS b;
+
 INSERT INTO waybill_note (name, value)
 SELECT 'rules', replace('{"batch":{"origin":"preset","value":"100..1000"},"dead-head":{"origin":"preset","value":"block"},"idle-poll":{"origin":"preset","value":"1s"},"order":{"origin":"preset","value":"aggregate"},"preset":{"origin":"init","value":"production"},"purge-after":{"origin":"preset","value":"7d"},"retry":{"origin":"preset","value":"exponential:500ms,1.5,6h<semicolon>attempts=40"},"write-once":{"origin":"preset","value":"yes"}}', '<semicolon>', CONVERT(X'3B' USING utf8mb4))
 FROM (SELECT 1 AS one) AS once

@@ -68,6 +68,22 @@ CREATE TABLE IF NOT EXISTS waybill_counter (name text COLLATE "C" PRIMARY KEY, v
 CREATE TABLE IF NOT EXISTS waybill_note (name text COLLATE "C" PRIMARY KEY, value text NOT NULL) WITH (fillfactor = 45, autovacuum_vacuum_scale_factor = 0.01, autovacuum_vacuum_threshold = 1000,
     autovacuum_analyze_scale_factor = 0.05, vacuum_index_cleanup = on, vacuum_truncate = off);
 
+CREATE UNLOGGED TABLE IF NOT EXISTS waybill_lock (name bigint PRIMARY KEY);
+
+DO $$
+    DECLARE
+        one record;
+    BEGIN
+        FOR one IN
+            SELECT DISTINCT privilege_type, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS who
+            FROM pg_class JOIN pg_attribute ON attrelid = pg_class.oid AND attname = 'event_no',
+                aclexplode(COALESCE(relacl, acldefault('r', relowner)) || attacl)
+            WHERE pg_class.oid = 'biz_outbox_event'::regclass AND privilege_type IN ('INSERT', 'DELETE')
+        LOOP
+            EXECUTE 'GRANT SELECT, UPDATE, ' || one.privilege_type || ' ON waybill_lock TO ' || one.who;
+        END LOOP;
+    END $$;
+
 CREATE TABLE IF NOT EXISTS biz_event_stat (
     stat_date date NOT NULL,
     event_type varchar(64) COLLATE "C" NOT NULL,
@@ -175,12 +191,13 @@ DO $create$
     DECLARE
         events text := (pg_identify_object('pg_class'::regclass, 'biz_outbox_event'::regclass, 0)).identity;
         archive text := (pg_identify_object('pg_class'::regclass, 'biz_outbox_event_archive'::regclass, 0)).identity;
+        locks text := (pg_identify_object('pg_class'::regclass, 'waybill_lock'::regclass, 0)).identity;
         definer text := (
             SELECT 'SECURITY DEFINER' || COALESCE((SELECT line FROM string_to_table(pg_get_functiondef(oid), chr(10))
                 AS line WHERE starts_with(line, ' SET search_path ')), ' SET search_path = pg_catalog, pg_temp')
             FROM pg_proc WHERE proname = 'waybill_append' AND pronargs = 15 AND prosecdef
               AND pg_function_is_visible(oid));
-    BEGIN EXECUTE replace(replace(replace($function$
+    BEGIN EXECUTE replace(replace(replace(replace($function$
     CREATE OR REPLACE FUNCTION waybill_append(
     event_no text, aggregate_type text, aggregate_id text, event_type text, event_payload json,
     event_source text DEFAULT 'waybill', publish_channel text DEFAULT 'MQ', topic text DEFAULT NULL,
@@ -193,17 +210,14 @@ DO $create$
         e record;
         rounds CONSTANT integer := 100;
         tracing text[] := ARRAY['traceparent', 'tracestate'];
-        lock_key bigint := hashtextextended(aggregate_type || '/' || aggregate_id, 0);
-        held text := COALESCE(current_setting('waybill.locks', true), '');
     BEGIN
         IF '' IN (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel) THEN
             RAISE invalid_parameter_value USING MESSAGE = 'waybill_append: event_no, aggregate_type, aggregate_id, '
                 'event_type, event_source and publish_channel must not be empty';
         END IF;
-        IF current_setting('waybill.lock_aggregates', true) IS DISTINCT FROM 'off'
-           AND strpos(held, to_hex(lock_key)) = 0
-           AND length(held) < 16 * current_setting('max_locks_per_transaction')::integer THEN
-            PERFORM pg_advisory_xact_lock(lock_key), set_config('waybill.locks', held || to_hex(lock_key), true);
+        IF current_setting('waybill.lock_aggregates', true) IS DISTINCT FROM 'off' THEN
+            INSERT INTO @locks (name) VALUES (hashtextextended(aggregate_type || '/' || aggregate_id, 0))
+            ON CONFLICT (name) DO UPDATE SET name = excluded.name WHERE false;
         END IF;
         FOR round IN 1 .. rounds LOOP
             INSERT INTO @events (event_no, aggregate_type, aggregate_id, event_type, event_payload,
@@ -247,7 +261,7 @@ DO $create$
         RAISE unique_violation USING MESSAGE = format('waybill_append: event %L was not stored, because the event '
             'that has this number differs in its content or its due time', event_no);
     END $$
-    $function$, '@definer', COALESCE(definer, '')), '@archive', archive), '@events', events);
+    $function$, '@definer', COALESCE(definer, '')), '@archive', archive), '@events', events), '@locks', locks);
 END $create$;
 
 CREATE TABLE IF NOT EXISTS waybill_subscription (
