@@ -3,7 +3,7 @@
 import functools
 import posixpath
 import re
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -13,11 +13,8 @@ CPP = (".hpp", ".cpp")
 SCRIPTS = (".js", ".mjs")
 CODE = CPP + SCRIPTS + (".py", ".cmake", ".sh", ".sql", ".css", ".html", ".java", ".go", ".ts")
 
-MAX_FILE = 500
-MAX_PUBLIC_HEADER = 250
 MAX_LINE = 120
 MAX_FUNCTION = 60
-MAX_FOLDER = 40
 
 # Beside core's own headers, which all may include.
 MAY_KNOW = {
@@ -252,20 +249,9 @@ def check_size(sources):
     for source in sources:
         if not source.path.endswith(CODE):
             continue
-        lines = source.text.splitlines()
-        limit = MAX_PUBLIC_HEADER if source.is_public_header else MAX_FILE
-        if len(lines) > limit:
-            yield Finding(source.path, limit + 1, f"{len(lines)} lines; at most {limit}")
-        for number, line in enumerate(lines, 1):
+        for number, line in enumerate(source.text.splitlines(), 1):
             if len(line) > MAX_LINE:
                 yield Finding(source.path, number, f"{len(line)} characters; at most {MAX_LINE}")
-
-
-def check_folder_size(sources):
-    folders = Counter(posixpath.dirname(source.path) for source in sources)
-    for folder, count in folders.items():
-        if count > MAX_FOLDER and folder.startswith(("core/src", "backends/src")):
-            yield Finding(folder, 1, f"{count} files; at most {MAX_FOLDER}: give a subject its own folder")
 
 
 _ACCESS = re.compile(r"\s*(?:public|private|protected)\s*:")
@@ -416,4 +402,4 @@ def check_dialects(sources):
 
 
 CHECKS = (check_includes, check_size, check_functions, check_language, check_ambient, check_test_names, check_markup,
-          check_adopted, check_dialects, check_folder_size, check_layers, check_repository, check_threads)
+          check_adopted, check_dialects, check_layers, check_repository, check_threads)

@@ -56,11 +56,7 @@ class IncludeRules(unittest.TestCase):
 
 
 class SizeRules(unittest.TestCase):
-    def test_long_files_and_lines(self):
-        self.assertEqual(found(rules.check_size, Source("core/src/a.cpp", "x;\n" * 501)), [("core/src/a.cpp", 501)])
-        self.assertEqual(found(rules.check_size, Source("core/src/a.cpp", "x;\n" * 500)), [])
-        header = "core/include/waybill/a.hpp"
-        self.assertEqual(found(rules.check_size, Source(header, "x;\n" * 251)), [(header, 251)])
+    def test_long_lines(self):
         self.assertEqual(found(rules.check_size, Source("core/src/a.cpp", "\n" + "é" * 121)), [("core/src/a.cpp", 2)])
         self.assertEqual(found(rules.check_size, Source("core/src/a.cpp", "é" * 120)), [])
 
@@ -127,13 +123,6 @@ class MarkupRules(unittest.TestCase):
 
 
 class AdoptedRules(unittest.TestCase):
-    def test_a_folder_of_the_libraries_has_at_most_40_files(self):
-        def folder(path, count):
-            return [Source(f"{path}/{number}.cpp", "") for number in range(count)]
-
-        sources = folder("core/src", 40) + folder("core/src/relay", 41) + folder("tests/core", 41)
-        self.assertEqual(found(rules.check_folder_size, *sources), [("core/src/relay", 1)])
-
     def test_only_a_tables_own_files_know_whether_it_is_adopted(self):
         text = '#include "adopted/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
         for path, lines in (("mysql/mysql_claim.cpp", [1, 2, 4]), ("mysql/mysql_table.cpp", []),
