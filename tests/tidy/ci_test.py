@@ -2,8 +2,8 @@
 
 import json
 import os
-import random
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -12,9 +12,9 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-HOUR = 3600
 TOOL = """#!/bin/sh
 echo "called: $0 $*"
+echo $(($(date) + 60 * $(case "$0 $*" in $SLOW) echo $MINUTES ;; *) echo 0 ;; esac))) >clock
 [ "$0 $*" != "$FAILING" ] || { echo "-------- FAILED: one test"; echo "the cause" >&2; exit 1; }
 """
 
@@ -22,43 +22,93 @@ echo "called: $0 $*"
 class Ci(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in (".ci/run", "tests/subjects.txt"):
-            (self.root / name).parent.mkdir()
+        for name in (".ci/run", ".ci/order.py", ".ci/paths.txt", "tests/subjects.txt"):
+            (self.root / name).parent.mkdir(exist_ok=True)
             shutil.copy(ROOT / name, self.root / name)
         for name in ("tools/test", "tools/lint", "tools/site", "tools/device", "tests/tidy/compile_alone.py"):
             (self.root / name).parent.mkdir(exist_ok=True)
             (self.root / name).write_text(TOOL)
             (self.root / name).chmod(0o755)
+        # The clock stands still, unless a call that fits the pattern SLOW moves it by MINUTES.
+        (self.root / "clock").write_text("0")
+        (self.root / "date").write_text("#!/bin/sh\ncat clock\n")
+        (self.root / "date").chmod(0o755)
         self.call("git", "init", "--quiet").check_returncode()
         self.now = 1_700_000_000
-        self.commit()
+        self.commit("LICENSE")
 
     def call(self, *words, **environment):
-        environment |= {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": "/dev/null", "TMPDIR": str(self.root)}
+        environment |= {"PATH": f"{self.root}:{os.environ['PATH']}", "GIT_CONFIG_GLOBAL": "/dev/null",
+                        "TMPDIR": str(self.root)}
         return subprocess.run(words, cwd=self.root, env=environment, capture_output=True, text=True, check=False)
 
-    def commit(self):
-        self.call("git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--allow-empty",
-                  "--message=change", GIT_COMMITTER_DATE=f"{self.now} +0000").check_returncode()
+    def commit(self, *paths):
+        self.now += 24 * 3600
+        for path in paths:
+            (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+            (self.root / path).write_text(str(self.now))
+        self.call("git", "add", *paths).check_returncode()
+        self.call("git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--message=change",
+                  GIT_COMMITTER_DATE=f"{self.now} +0000").check_returncode()
+
+    def order(self):
+        return [line.split()[0] for line in self.call(".ci/run", "--order").stdout.splitlines()]
 
     def calls(self, *words):
         done = self.call(".ci/run", *words)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return [call.strip() for call in re.findall("^called: (.*)", done.stdout, re.MULTILINE)]
 
-    def test_each_turn_runs_one_group_and_none_is_skipped(self):
-        chance = random.Random(1)
-        groups = [self.calls("quick", "lint", group) for group in self.call(".ci/run", "--list").stdout.split()[2:]]
-        runs = []
-        for _ in range(len(groups) + 2):
-            begun = self.now = self.now + chance.choice([3, 4, 24, 72]) * HOUR
-            for delay in [0, *sorted(chance.sample(range(3 * HOUR), chance.randrange(6)))]:
-                self.now = begun + delay
-                self.commit()
-            runs.append(self.calls())
-            self.assertEqual(runs[-1][:3], ["tools/test", "tools/lint", "tools/site"])
-        self.assertCountEqual(runs[:-2], groups)
-        self.assertEqual(runs[-2:], runs[:2])
+    def test_the_groups_of_changed_paths_come_first_and_newer_commits_count_more(self):
+        self.commit("tools/clients/go/outbox.go")
+        self.commit("tests/cluster/galera_test.py", "docs/reference/mysql.md")
+        self.assertEqual(self.order()[:2], ["servers", "clients"])
+        self.commit("backends/src/sqlite/salvage/plan.cpp", *(f"backends/src/sqlite/{n}.cpp" for n in range(9)))
+        self.assertEqual(self.order()[:4], ["failures", "servers", "clients", "device"])
+        self.assertCountEqual(self.order(), self.call(".ci/run", "--list").stdout.split()[2:])
+
+    def test_a_failing_group_stays_picked_when_days_pass_and_commits_concern_no_group(self):
+        self.commit("tests/device/size_test.py")
+        before = self.order()
+        for _ in range(60):
+            self.commit("CHANGELOG.md")
+        self.assertEqual(self.order(), before)
+        done = self.call(".ci/run", FAILING="tools/device check", SLOW="tools/test ", MINUTES="60")
+        self.assertEqual(done.returncode, 1)
+
+    def test_the_groups_that_no_change_calls_for_take_turns(self):
+        seconds = []
+        for _ in self.order()[1:]:
+            self.commit("tools/clients/go/outbox.go")
+            seconds.append(self.order()[1])
+        self.assertCountEqual(["clients", *seconds], self.order())
+
+    def test_a_run_takes_as_many_groups_as_fit_and_names_the_others(self):
+        self.commit("tests/cluster/a.py", "tests/cluster/b.py", "tools/clients/c.go")
+        self.commit("tests/cluster/a.py", "tests/contract/d.cpp")
+        order = self.order()
+        for slow, minutes, count in (("*", 0, len(order)), ("tools/test ", 30, 1), ("tools/test ", 60, 1),
+                                     ("*--slow*", 15, 3), ("*--slow*", 20, 2), ("*--slow*", 26, 1)):
+            said = self.call(".ci/run", SLOW=slow, MINUTES=str(minutes)).stdout
+            self.assertEqual(re.findall(r"(?m)^picked: (\w+)", said), order[:count], (slow, minutes))
+            self.assertEqual(re.findall(r"(?m)^LEFT OUT for lack of time: (\w+)", said), order[count:])
+            self.assertEqual([call.strip() for call in re.findall("(?m)^called: (.*)", said)],
+                             self.calls("quick", "lint", *order[:count]))
+            self.assertRegex(said, r"picked: servers +changes to tests/cluster/\n")
+
+    def test_every_tracked_path_has_an_entry_and_every_entry_a_path(self):
+        script = runpy.run_path(str(ROOT / ".ci/order.py"))
+        mapping = script["read_mapping"]()
+        listed = subprocess.run(["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=False)
+        if listed.returncode != 0:
+            self.skipTest("the sources are no checkout")
+        starts = {path: script["start_of"](path, mapping) for path in listed.stdout.splitlines()}
+        self.assertEqual([path for path, start in starts.items() if not start], [])
+        self.assertEqual(set(mapping) - set(starts.values()), set())
+        self.assertEqual([path for path, start in starts.items() if not mapping[start]
+                          and path.endswith((".cpp", ".hpp", ".sql", ".py", ".java", ".go", ".js", ".ts"))
+                          and not path.startswith((".ci/", "tests/lint/"))], [])
+        self.assertCountEqual(set().union(*mapping.values()), self.order())
 
     def test_each_test_of_the_build_is_in_one_group(self):
         subjects = [subject for call in self.calls("--all") if call.startswith("tools/test --slow ")
