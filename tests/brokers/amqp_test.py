@@ -67,6 +67,12 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.peer.create(self.topic, **arguments)
         self.write_numbers(numbers)
 
+    def test_each_inbox_of_a_store_has_its_own_place_in_a_stream(self):
+        self.remake(range(2), queue_type="stream")
+        for inbox in "billing", "search":
+            printed = self.consume(self.stage, "--inbox", inbox, accept="any").stdout
+            self.assertEqual(len(printed.splitlines()), 2, inbox)
+
     def test_reading_a_stream_resumes_after_a_restart_and_after_it_is_recreated(self):
         self.remake(range(3), queue_type="stream")
         self.take(3)

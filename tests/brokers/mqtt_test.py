@@ -65,6 +65,31 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
             self.take(1, stage)
             self.assertEqual(stage.rows("event_payload"), [("1",)])
 
+    def read_as(self, inbox):
+        """Returns the payloads that the inbox gets, and the log."""
+        done = self.stage.waybill("consume", self.source(self.topic), "--drain", "--inbox", inbox)
+        return [json.loads(line)["data"] for line in done.stdout.splitlines()], done.stderr
+
+    def test_a_store_and_each_of_its_inboxes_have_a_session_of_their_own(self):
+        said = self.read_as("billing")[1] + self.meet(self.stage, self.topic) + self.read_as("search")[1]
+        self.assertNotIn("warning", said)
+        self.write_numbers([1, 2])
+        self.assertEqual([self.read_as(inbox)[0] for inbox in ("search", "billing")], [[1, 2], [1, 2]])
+        self.take(2)
+
+    def test_the_first_inbox_keeps_the_session_that_all_once_shared_and_the_next_is_warned(self):
+        self.meet(self.stage, self.topic)
+        # Without its record of the reader, the store is as an inbox left it in 0.6.0.
+        self.stage.execute("DELETE FROM waybill_note WHERE name LIKE 'waybill.source reader %'")
+        self.write_numbers([1])
+        got, said = self.read_as("billing")
+        self.assertEqual((got, "warning" in said), ([1], False))
+        self.assertIn("once shared their place", self.read_as("search")[1])
+        self.write_numbers([2])
+        for inbox in "search", "billing":
+            got, said = self.read_as(inbox)
+            self.assertEqual((got, "warning" in said), ([2], False))
+
     def test_the_shared_session_of_earlier_releases_goes_to_the_store_whose_filter_matches_its_messages(self):
         self.leave_common_session(self.topic)
         self.write_numbers([0])

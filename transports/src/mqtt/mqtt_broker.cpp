@@ -32,8 +32,8 @@ constexpr std::array<OptionSpec, 5> kMqttProducerOptions{{
 }};
 constexpr std::array<OptionSpec, 2> kMqttConsumerOptions{{
     {"client_id", OptionType::text, "",
-     "the client id, which names the session that the broker keeps; by default it is derived from the store and the "
-     "topic filter"},
+     "the client id, which names the session that the broker keeps; by default it is derived from the store, the "
+     "inbox and the topic filter"},
     kMqttVersionOption,
 }};
 

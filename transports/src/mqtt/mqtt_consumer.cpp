@@ -5,7 +5,8 @@
 // - the URL's option `client_id`;
 // - the id of the last run, which is saved as the checkpoint;
 // - kLegacySharedClientId, if the store has no lasting name (Settings::reader);
-// - what choose_session() decides, usually an id derived from the store's name and the topic filter.
+// - what choose_session() decides, usually an id derived from Settings::reader, which names the store and its inbox,
+//   and from the topic filter.
 //
 // The checkpoint's first line is the client id. A second one, if any, has the counts of the MqttGapFinder.
 

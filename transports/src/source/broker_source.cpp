@@ -98,12 +98,13 @@ class BrokerSource final : public IEventSource {
     std::string reader;
     access_metadata([&] { reader = store_origin(sink_.undecorated_store()); });
     if (descriptor_.choose_group && !reader.empty()) reader = join_own_group(reader);
+    if (descriptor_.choose_reader && !reader.empty()) reader = become_own_reader(reader);
     if (const std::string& option = descriptor_.omitted_reader_option; reader.empty() && !option.empty())
       throw ConfigError("the store can't record a " + option + " of its own; add " + option +
                         "=NAME to the source's URL, or " + option + "=waybill if it has read this source without one");
     access_metadata([&] { stored_position_ = read_source_place(sink_.undecorated_store(), place_name_); });
     last_refused_bytes_ = stored_position_.wanted_bytes;
-    consumer_ = descriptor_.open_consumer(sink_, context_, std::move(reader), stored_position_.checkpoint);
+    consumer_ = descriptor_.open_consumer(sink_, context_, std::move(reader), stored_position_.checkpoint, place_name_);
     is_open_ = true;
     update_store_capacity();
   }
@@ -122,6 +123,20 @@ class BrokerSource final : public IEventSource {
     else
       log_(LogLevel::info, "this store's group is " + group.name);
     return group.name;
+  }
+
+  /// Returns the reader's name, or "" if the store may not record it.
+  std::string become_own_reader(const std::string& origin) {
+    StoreReader reader;
+    access_metadata([&] { reader = descriptor_.choose_reader(sink_.undecorated_store(), origin, options_.inbox); });
+    if (reader.name.empty()) return {};
+    place_name_ = reader.place_name;
+    if (reader.has_left_shared_place)
+      log_(LogLevel::warning,
+           "the store and its inboxes once shared their place in " + descriptor_.name +
+               ", and another of them has kept it, so this reader starts anew; if it has read there before, the "
+               "messages since then may have gone to the other only");
+    return reader.name;
   }
 
   /// Returns false when the source is done.
@@ -287,8 +302,8 @@ class BrokerSource final : public IEventSource {
 
 /// Implements brokers::Settings::read_stored_checkpoint. It does not wait for a store that fails, because that wait
 /// would call the consumer, which is the caller.
-std::string checkpoint_now(const MessageSink& sink) try {
-  return read_source_place(sink.undecorated_store(), sink.source()).checkpoint;
+std::string checkpoint_now(const MessageSink& sink, const std::string& place_name) try {
+  return read_source_place(sink.undecorated_store(), place_name).checkpoint;
 } catch (const StorageError&) {
   return {};
 }
@@ -303,11 +318,15 @@ SourceDescriptor describe_broker_source(const Url& url) {
     kind.unreadable_message_hint = "; accept=any in the URL makes an event of any message";
   kind.read_message = std::bind_front(&MessageReader::read, reader);
   if (url.option(std::string{broker.reader_option}) == nullptr) kind.omitted_reader_option = broker.reader_option;
-  if (brokers::lacks_group(broker, url)) kind.choose_group = std::bind_front(store_group, std::cref(broker), url);
+  if (brokers::lacks_group(broker, url))
+    kind.choose_group = std::bind_front(store_group, std::cref(broker), url);
+  else if (url.option(std::string{broker.reader_option}) == nullptr)
+    kind.choose_reader = std::bind_front(store_reader, url);
   kind.open_consumer = [&broker, url](MessageSink& sink, const SourceContext&, const std::string& name,
-                                      std::string checkpoint) {
+                                      std::string checkpoint, const std::string& place_name) {
     const Url named = brokers::with_default_group(broker, url, name);
-    return brokers::make_consumer(broker, named, name, std::move(checkpoint), [&sink] { return checkpoint_now(sink); });
+    return brokers::make_consumer(broker, named, name, std::move(checkpoint),
+                                  [&sink, place_name] { return checkpoint_now(sink, place_name); });
   };
   return kind;
 }

@@ -27,7 +27,7 @@ SourceDescriptor describe_log_source(std::shared_ptr<const IChangeLog> log) {
                         .is_ready_only_at_end = true,
                         .read_message = read_row};
   kind.open_consumer = [log = std::move(log)](MessageSink& sink, const SourceContext& context, std::string origin,
-                                              auto&& /*checkpoint*/) {
+                                              auto&& /*checkpoint*/, auto&& /*place_name*/) {
     const auto make = sink.is_durable() ? make_durable_consumer : make_straight_through_consumer;
     return make({log, sink, context, std::move(origin)});
   };

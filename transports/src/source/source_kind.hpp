@@ -32,9 +32,12 @@ struct SourceDescriptor {
   std::string omitted_reader_option{};
   /// It is set if that option is the group. The group's name is then passed to open_consumer() as `reader`.
   std::function<StoreGroup(IEventRepository&, const std::string& origin, const std::string& inbox)> choose_group{};
-  /// Makes the consumer, which outlives its connections. brokers::Settings explains `reader` and `checkpoint`.
+  /// It is set if the broker has no groups, and the URL names no reader.
+  std::function<StoreReader(IEventRepository&, const std::string& origin, const std::string& inbox)> choose_reader{};
+  /// Makes the consumer, which outlives its connections. brokers::Settings explains `reader` and `checkpoint`, which
+  /// is stored under `place_name`.
   std::function<std::unique_ptr<brokers::IConsumer>(MessageSink&, const SourceContext&, std::string reader,
-                                                    std::string checkpoint)>
+                                                    std::string checkpoint, const std::string& place_name)>
       open_consumer{};
   /// Implements IEventSource::prepare(). The function may be null, and may throw.
   void (*prepare)(MessageSink&){nullptr};

@@ -1,6 +1,7 @@
 #pragma once
-// Chooses the consumer group of a source whose URL names none. Two stores in one group would each get only a part of
-// the messages, so the group is named after the store.
+// Keeps the readers of a broker apart. A reader is a store, or one inbox of a store. Two readers with one consumer
+// group, one MQTT session or one saved place would each get only a part of the messages, so these are named after the
+// reader.
 
 #include <string>
 
@@ -19,5 +20,17 @@ struct StoreGroup {
 /// `origin` must not be empty. Throws StorageError.
 [[nodiscard]] StoreGroup store_group(const brokers::Broker& broker, const Url& url, IEventRepository& store,
                                      const std::string& origin, const std::string& inbox);
+
+/// A reader at a broker that has no groups.
+struct StoreReader {
+  std::string name{};        ///< It is passed on as brokers::Settings::reader.
+  std::string place_name{};  ///< The reader's place is stored under this name.
+  /// The store has a place from the time when its readers shared one, and another reader has continued from it.
+  bool has_left_shared_place{false};
+};
+
+/// Returns the names of this inbox, or of the store itself if `inbox` is empty. Throws StorageError.
+[[nodiscard]] StoreReader store_reader(const Url& url, IEventRepository& store, const std::string& origin,
+                                       const std::string& inbox);
 
 }  // namespace waybill::input
