@@ -317,8 +317,8 @@ void Connection::set_pragmas() {
   sqlite3_wal_hook(handle(), &Connection::on_wal, this);
 }
 
-void Connection::empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& free_room, const TakeRoom& take_room) {
-  if (!close_gate(wait_for_lock)) return;
+bool Connection::empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& free_room, const TakeRoom& take_room) {
+  if (!close_gate(wait_for_lock)) return false;
   // The gate goes on reading until the lock is ours again: else another writer could start the WAL over, and fill it.
   sqlite3_stmt* reading = nullptr;
   sqlite3_prepare_v2(gate_->getHandle(), "SELECT 1 FROM sqlite_schema", -1, &reading, nullptr);
@@ -331,13 +331,14 @@ void Connection::empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& fr
     io_.on_disk_full(nullptr);
     take_room(file_bytes);
   };
-  if (!move_wal(take_back)) return;
+  if (!move_wal(take_back)) return false;
   const WriteTransaction never_committed(*this);
   pin.reset();
   before_write_unlock(take_room);
   // The WAL starts over with the first page that is written to it.
   add_to_counter(statements_, "wal_restarts", 1);
   sqlite3_db_cacheflush(handle());
+  return wal_index_of(open_file(SQLITE_FCNTL_FILE_POINTER)).frames == 0;
 }
 
 std::int64_t Connection::wal_end() const {

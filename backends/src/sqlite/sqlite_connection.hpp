@@ -167,7 +167,8 @@ class Connection {
   using TakeRoom = std::function<void(std::int64_t file_bytes)>;
   /// A checkpoint that also gives the WAL's room back to the disk, unless somebody reads. `free_room` and `take_room`
   /// run under the write lock, so that no other writer gets at that room in between; they must not throw.
-  void empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& free_room, const TakeRoom& take_room);
+  /// Returns whether the WAL was emptied.
+  bool empty_wal(Duration wait_for_lock, const BatchedIo::FreeRoom& free_room, const TakeRoom& take_room);
   /// Call it in a write transaction. However that ends, what lies behind the WAL's last commit is cut off and
   /// `take_room` is run, both still under the write lock. That also ends BatchedIo::on_disk_full().
   void before_write_unlock(const TakeRoom& take_room);

@@ -52,6 +52,12 @@ constexpr std::array<Row, 24> kRows{{
 
 void throw_error(int extended_code, const std::string& doing, const std::string& message) {
   const std::string text = doing + ": " + message;
+  for (const char* words : {"no such collation sequence", "no such function", "unknown function"})
+    if ((extended_code & 0xff) == SQLITE_ERROR && message.find(words) != std::string::npos)
+      throw StorageError(ErrorCode::schema,
+                         text +
+                             " (an index, trigger or column that this reaches needs it, and only your program has "
+                             "it; make the change there, or remove what needs it)");
   for (const Row& row : kRows)
     if (row.code == extended_code || row.code == (extended_code & 0xff))
       throw StorageError(row.meaning, text + " (" + row.advice + ")", row.fault);

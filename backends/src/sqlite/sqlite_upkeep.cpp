@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "common/claim/repetitions.hpp"
@@ -137,6 +138,18 @@ bool drops_for_disk(Store& store) {
   return file.room(disk.largest_file()) < disk.headroom();
 }
 
+/// Empties the WAL as soon as nobody reads it, and returns false if that takes longer than the busy timeout. SQLite's
+/// own checkpoint that truncates would go on without the write lock if that stays busy: see Connection::checkpoint().
+bool empty_wal_when_unread(Store& store) {
+  const Duration patience = store.options().busy_timeout;
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  while (!store.connection().empty_wal(patience, nullptr, [](std::int64_t /*file_bytes*/) {})) {
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+    std::this_thread::sleep_for(kCheckpointPatience);
+  }
+  return true;
+}
+
 /// Of a table with an archive and daily counts.
 std::size_t purge_booked(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
                          Priority priority) {
@@ -254,6 +267,7 @@ std::size_t shrink_file(Store& store, std::int64_t pages) {
 // A deleted row stays readable in free pages, in the gaps of pages that were split or merged, and in the WAL. No
 // setting covers the gaps, so the file is rewritten. That holds up all writers, and SQLite may renumber the rows of a
 // table that has no INTEGER PRIMARY KEY. Where either could hurt the application, the choice is left to its operator.
+// So it is where a definition names a function or collation that only the application has, and VACUUM fails.
 bool rewrite_file(Store& store) {
   constexpr std::int64_t kMostBytes = 64 << 20;
   static constexpr std::string_view kCountTablesWithLooseRowids =
@@ -266,9 +280,15 @@ bool rewrite_file(Store& store) {
                              file.integer(kCountTablesWithLooseRowids) == 0 &&
                              known_damage(store.connection().real_path()).empty();
     if (is_harmless) file.driver().execute("VACUUM", "purge");
-    return file.integer("PRAGMA wal_checkpoint(TRUNCATE)") == 0 && is_harmless;
+    return is_harmless;
   };
-  return backends::tolerating({ErrorCode::busy, ErrorCode::full}, [&] { return store.guarded("purge", rewrite); });
+  // The events are deleted by now, so a failure only means that the user is told of this copy.
+  const auto succeeds = [&](const auto& step) {
+    return backends::tolerating({ErrorCode::busy, ErrorCode::full, ErrorCode::schema, ErrorCode::invalid},
+                                [&] { return store.guarded("purge", step); });
+  };
+  const bool is_rewritten = succeeds(rewrite);
+  return succeeds([&] { return empty_wal_when_unread(store); }) && is_rewritten;
 }
 
 // A damaged file is not vacuumed: see vacuum_some().

@@ -162,7 +162,9 @@ class AggregateEraser {
     if (store_.services().is_on_server())
       copies.emplace_back("the server's binlog or WAL, its replicas and its free space");
     else if (!store_.services().overwrite_deleted())
-      copies.emplace_back("the unused space in the store's files, until they are rewritten, as by VACUUM");
+      copies.emplace_back(
+          "the unused space in the store's files, until they are rewritten, as by VACUUM in a program that has all "
+          "functions and collations of their tables");
     return copies;
   }
 
