@@ -321,6 +321,27 @@ class Rows(Case):
         self.drain(FILE, *self.source(FILE, delete_after="0s"))
         self.assertEqual(self.left(), [])
 
+    def test_delete_after_keeps_only_the_rows_that_a_foreign_key_protects(self):
+        [(key_type,)] = self.sql(
+            "SELECT " + ("data_type" if KIND == "postgres" else "column_type") + " FROM information_schema.columns "
+            "WHERE table_name = 'jobs' AND column_name = 'id'" + " AND table_schema = DATABASE()" * (KIND != "postgres"))
+        # The catalogue's key of the first table is followed. The brace in the second leaves it to the server to refuse.
+        tables = "receipt", '"odd{"' if KIND == "postgres" else "`odd{`"
+        for table in tables:
+            self.sql(f"CREATE TABLE {table} (job {key_type}, FOREIGN KEY (job) REFERENCES jobs (id))")
+        for store in FILE, MEMORY:
+            self.drain(store, *self.source(store, delete_after="0s"))
+            for number in "abcd":
+                self.add(store[0] + number, None)
+            for table, number in zip(tables, "ac", strict=True):
+                self.sql(f"INSERT INTO {table} SELECT id FROM jobs WHERE number = '{store[0]}{number}'")
+            self.drain(store, *self.source(store, delete_after="0s"))
+            self.assertEqual(self.left()[-2:], [store[0] + "a", store[0] + "c"])
+            self.assertIn("a foreign key protects", self.said)
+        self.sql.each(*(f"DELETE FROM {table}" for table in tables))
+        self.drain(FILE, *self.source(FILE, delete_after="0s"))
+        self.assertNotIn(FILE[0] + "a", self.left())
+
     def test_delete_after_is_refused_unless_events_stay_in_the_store_for_longer(self):
         self.drain(FILE, *self.source(FILE, delete_after="7d"), status=2)
         self.assertIn("purge-after=7d", self.said)

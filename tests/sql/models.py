@@ -11,7 +11,7 @@ FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
                        "SELECT id FROM biz_outbox_event WHERE %s")
 TESTED_ELSEWHERE = {
     "has_queue_index": "tests/mysql/statements_test.cpp, tests/serve/fan_out_test.py",
-    "referring_keys": "tests/backends/foreign_key_test.cpp",
+    "referring_keys": "tests/backends/foreign_key_test.cpp, tests/privacy/foreign_keys_test.py",
     "lock_for_writing": "tests/backends/outbox_test.cpp",
     **dict.fromkeys(["lock_aggregates", "more_locks_than", "forget_locks"],
                     "tests/mysql/outbox_changes_test.cpp, tests/postgres/outbox_changes_test.cpp"),

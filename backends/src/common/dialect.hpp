@@ -41,6 +41,8 @@ class Dialect {
     std::chrono::seconds trigger_check_interval;  ///< How long a relay trusts that this trigger is still there.
     bool triggers_need_privilege;                 ///< `init` goes on without the trigger if it can't create it.
     bool triggers_follow_renames;                 ///< The database rewrites a trigger that names a renamed table.
+    /// How long a connection trusts that no foreign key refers to a table.
+    std::chrono::seconds foreign_key_check_interval;
     bool numbered_parameters;    ///< A statement can use a parameter several times, and the first is `?1`.
     bool qualified_assignments;  ///< An UPDATE of joined tables names the table of each column that it sets.
     bool enforces_types;         ///< A column only holds values of its declared type.

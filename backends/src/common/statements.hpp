@@ -5,6 +5,7 @@
 // so that one query serves several tables. A "note" is a metadata entry: a row of the table waybill_note.
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <memory>
 #include <tuple>
@@ -153,6 +154,11 @@ class Statements {
       for (const auto& key : keys) get(text).add(key).run();
   }
 
+  /// Until this time, referenced_condition() trusts that no foreign key protects the table's rows.
+  [[nodiscard]] std::chrono::steady_clock::time_point& next_foreign_key_check(const std::string& table) {
+    return next_foreign_key_checks_[table];
+  }
+
  private:
   using Key = std::tuple<const char*, const char*, std::size_t>;
   template <class Prepare>
@@ -161,6 +167,7 @@ class Statements {
   Driver driver_;
   TableTexts texts_;
   std::map<Key, std::unique_ptr<Statement>> cache_;
+  std::map<std::string, std::chrono::steady_clock::time_point> next_foreign_key_checks_;
 };
 
 }  // namespace waybill::backends

@@ -6,6 +6,7 @@
 
 #include "common/dialect.hpp"
 #include "common/text_lists.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "remote/remote_locks.hpp"
 
 namespace waybill::logs {
@@ -188,11 +189,21 @@ RowReferences unchanged_references(LogTable& table, RowReferences references, st
   return references;
 }
 
+/// Returns the references whose rows no foreign key protects, as far as the catalogue shows that.
+RowReferences unreferenced_references(LogTable& table, RowReferences references) {
+  const std::string& name = table.facts().name;
+  // The catalogue is asked about the connection's database, which need not be that of a shard.
+  if (table.quoted_name() != table.statements().driver().dialect->quoted_table(name)) return references;
+  const std::string free = backends::excluding({}, backends::referenced_condition(table.statements(), name));
+  return free.empty() ? references : unchanged_references(table, std::move(references), " AND " + free);
+}
+
 /// Deletes, in one transaction, the rows that still have their fingerprints. A row must not change between that check
 /// and the DELETE. MySQL ensures that by locking it in the SELECT, and on PostgreSQL fail_on_delete_conflict() makes
 /// the DELETE fail. Returns how many rows were deleted, or nullopt if a conflict with another transaction prevented it.
-std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& table,
-                                     const RowReferences& references) try {
+/// It also returns nullopt if a foreign key did, and then sets `is_protected`.
+std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& table, const RowReferences& references,
+                                     bool& is_protected) try {
   const LogTable::ServerTraits& server = table.server_traits();
   remote::Transaction transaction(connection);
   std::optional<remote::ShortLockWait> short_wait;
@@ -203,7 +214,11 @@ std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& t
   transaction.commit_or_throw_storage_error();
   return free.size();
 } catch (const StorageError& error) {
-  if (error.code() != ErrorCode::busy) throw;
+  const auto* server = dynamic_cast<const remote::ServerError*>(&error);
+  if (server != nullptr && server->traits().row_is_referenced)
+    is_protected = true;
+  else if (error.code() != ErrorCode::busy)
+    throw;
   return std::nullopt;
 }
 
@@ -282,26 +297,32 @@ bool has_row(LogTable table, const RowSample& sample) {
 }
 
 // Deletes the rows that are unchanged since they were read. Failed attempts at single rows may take kLongestWait in
-// all. If any of the rows are left after that, it throws `busy`.
+// all. If any of the rows are left after that, it throws: `invalid` if a foreign key protects one, and
+// otherwise `busy`. The caller tries again in both cases.
 void erase_rows(remote::Connection& connection, LogTables& tables, std::span<const std::string> references) {
   constexpr Duration kLongestWait = std::chrono::milliseconds{250};  // No event is read meanwhile.
   Duration waited{0};
   std::size_t left = 0;
+  bool is_protected = false;
   for_each_table(tables, references, [&](LogTable& table, RowReferences asked) {
-    const RowReferences rows = unchanged_references(table, std::move(asked));
-    left += rows.size();
+    const RowReferences unchanged = unchanged_references(table, std::move(asked));
+    left += unchanged.size();
+    const RowReferences rows = unreferenced_references(table, unchanged);
+    is_protected = is_protected || rows.size() < unchanged.size();
     if (rows.empty() || waited >= kLongestWait) return;
-    const std::optional<std::size_t> together = try_erase(connection, table, rows);
+    const std::optional<std::size_t> together = try_erase(connection, table, rows, is_protected);
     left -= together.value_or(0);
     if (together || rows.size() == 1) return;
-    // The rows are tried one by one, so that a row which the application has locked does not keep the others.
+    // The rows are tried one by one, so that a row which the application has locked or refers to does not keep
+    // the others.
     for (auto row = rows.begin(); row != rows.end() && waited < kLongestWait; ++row) {
       const Duration begun = steady_time();
-      const std::optional<std::size_t> alone = try_erase(connection, table, {*row});
+      const std::optional<std::size_t> alone = try_erase(connection, table, {*row}, is_protected);
       left -= alone.value_or(0);
       if (!alone) waited += steady_time() - begun;
     }
   });
+  if (is_protected) throw StorageError(ErrorCode::invalid, "a foreign key protects some of the rows");
   if (left != 0) throw StorageError(ErrorCode::busy, "other transactions hold some of the rows");
 }
 

@@ -174,6 +174,7 @@ class MysqlDialect final : public backends::Dialect {
         .trigger_check_interval = std::chrono::seconds{2},  // Listing triggers is slow.
         .triggers_need_privilege = true,
         .triggers_follow_renames = false,
+        .foreign_key_check_interval = std::chrono::seconds{60},  // MariaDB opens every table to list the keys.
         .numbered_parameters = false,
         .qualified_assignments = true,
         .enforces_types = true,

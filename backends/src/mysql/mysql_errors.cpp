@@ -120,12 +120,15 @@ unsigned number_within(unsigned number, std::string_view message) noexcept {
   return within;
 }
 
+/// MySQL gives the second number to an account that may not see the table with the foreign key.
+bool says_row_is_referenced(unsigned number) noexcept { return number == 1451 || number == 1217; }
+
 /// A key, a constraint, a trigger or a column's type has refused a row. Only the statement is undone.
 bool refuses_row(unsigned number) noexcept {
-  // A NULL, two kinds of duplicates, a value that does not convert, three kinds of foreign keys, no partition for the
+  // A NULL, two kinds of duplicates, a value that does not convert, two kinds of foreign keys, no partition for the
   // value, and a trigger's SIGNAL.
-  constexpr unsigned kOthers[] = {1048, kDuplicateEntry, 1586, 1265, 1292, 1451, 1452, 1761, 1526, 1644};
-  return row_of(number).meaning == ErrorCode::invalid ||
+  constexpr unsigned kOthers[] = {1048, kDuplicateEntry, 1586, 1265, 1292, 1452, 1761, 1526, 1644};
+  return row_of(number).meaning == ErrorCode::invalid || says_row_is_referenced(number) ||
          std::count(std::begin(kOthers), std::end(kOthers), number) != 0;
 }
 
@@ -165,6 +168,7 @@ ServerError::ServerError(unsigned number, const std::string& what)
                            .lock_timeout = number == kLockWaitTimeout,
                            .duplicate = number == kDuplicateEntry,
                            .refuses_row = refuses_row(number),
+                           .row_is_referenced = says_row_is_referenced(number),
                            .lacks_right = row_of(number).meaning == ErrorCode::denied && number != kStatementLog,
                            .schema_fault = row_of(number).fault}),
       number_(number) {}

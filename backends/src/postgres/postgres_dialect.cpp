@@ -107,6 +107,7 @@ class PostgresDialect final : public backends::Dialect {
         .trigger_check_interval = std::chrono::seconds{2},
         .triggers_need_privilege = true,
         .triggers_follow_renames = false,
+        .foreign_key_check_interval = std::chrono::seconds{60},
         .numbered_parameters = false,
         .qualified_assignments = false,
         .enforces_types = true,

@@ -78,6 +78,7 @@ ServerError error_of(const PGresult* result) {
            .lock_timeout = state == "55P03",
            .duplicate = state == "23505",
            .refuses_row = meaning.code == ErrorCode::invalid || (was_raised && meaning.code == ErrorCode::denied),
+           .row_is_referenced = state == "23503" || state == "23001",
            .lacks_right = meaning.code == ErrorCode::denied,
            .is_object_missing = state == "42704",
            .schema_fault = meaning.fault}};

@@ -28,8 +28,9 @@ class ServerError : public StorageError {
     bool breaks_connection{false};    ///< The connection is unusable, and must be replaced.
     bool leaves_outcome_open{false};  ///< A COMMIT that fails with this error may have taken effect.
     bool lock_timeout{false};
-    bool duplicate{false};    ///< A unique key has refused a row.
-    bool refuses_row{false};  ///< A key, a constraint, a trigger or a column's type has refused a row.
+    bool duplicate{false};          ///< A unique key has refused a row.
+    bool refuses_row{false};        ///< A key, a constraint, a trigger or a column's type has refused a row.
+    bool row_is_referenced{false};  ///< A foreign key has refused to let a row go.
     bool lacks_right{false};
     bool is_object_missing{false};  ///< The server does not know an object that is no table, such as a publication.
     SchemaFault schema_fault{SchemaFault::other};

@@ -18,6 +18,7 @@
 #include <thread>
 #include <utility>
 
+#include "common/upkeep/referenced_rows.hpp"
 #include "remote/remote_sessions.hpp"
 
 namespace waybill::remote {
@@ -135,8 +136,9 @@ void Store::require_primary(const char* doing) {
 void Store::rethrow_with_context(const char* doing, const StorageError& error) const {
   if (const auto* invalid = dynamic_cast<const InvalidEvent*>(&error)) throw InvalidEvent(*invalid);
   const std::string text = std::string(doing) + " on '" + settings_.database + "': " + error.what();
-  if (const auto* server = dynamic_cast<const ServerError*>(&error); server != nullptr && server->traits().refuses_row)
-    throw backends::RowRefusedError(error.code(), text);
+  const auto* server = dynamic_cast<const ServerError*>(&error);
+  if (server != nullptr && server->traits().row_is_referenced) throw backends::RowReferencedError(error.code(), text);
+  if (server != nullptr && server->traits().refuses_row) throw backends::RowRefusedError(error.code(), text);
   throw StorageError(error.code(), text, error.schema_fault());
 }
 

@@ -6,6 +6,8 @@
 #include "common/schema/archive_columns.hpp"
 #include "common/subscription_changes.hpp"
 #include "common/subscription_tables.hpp"
+#include "common/upkeep/referenced_rows.hpp"
+#include "common/upkeep/removable_row_finder.hpp"
 #include "remote/remote_operations.hpp"
 #include "waybill/lifecycle.hpp"
 
@@ -36,7 +38,11 @@ std::size_t purge_with_daily_counts(backends::Table& events, const backends::Rem
   Statements& statements = events.upkeep();
   const std::int64_t cursor = lock_rollup_cursor(statements);
   std::vector<std::int64_t> archived;
-  if (scope.rest) archived = integers(statements.named("old_archived").add(before, limit));
+  if (scope.rest) {
+    const std::string may_go = backends::and_unreferenced({}, statements, backends::kArchiveTable);
+    archived =
+        integers(get_with_unneeded_condition(statements, statements.text("old_archived"), may_go).add(before, limit));
+  }
   if (scope.archived) archived = integers(archived_within(events, *scope.archived, limit));
   purge_rows(statements, backends::EventTable::archive, cursor, archived);
   if (archived.size() == limit || !scope.keys) return archived.size();
@@ -80,8 +86,9 @@ std::size_t change_events(Store& store, const EventFilter& filter, const EventCh
   });
 }
 
-std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
-                           backends::Priority /*priority*/) {
+namespace {
+
+std::size_t archive_batch(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit) {
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
     const std::vector<std::int64_t> ids = lock_removable_events(store.table(), keys, before, limit);
@@ -96,8 +103,8 @@ std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timest
   });
 }
 
-std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
-                         backends::Priority priority) {
+std::size_t purge_batch(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
+                        backends::Priority priority) {
   const std::size_t purged = store.write("purge", [&] {
     backends::Table& table = store.table();
     std::size_t count = 0;
@@ -115,6 +122,30 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
   if (scope.rest && purged < limit)
     store.write("purge", [&] { store.rows().named("forget_attempts").add(before, store.table().traits().name).run(); });
   return purged;
+}
+
+}  // namespace
+
+std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timestamp before, std::size_t limit,
+                           backends::Priority /*priority*/) {
+  return remove_unreferenced(store, keys, before, limit, [&](const backends::KeyBounds& part, std::size_t most) {
+    return archive_batch(store, part, before, most);
+  });
+}
+
+std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
+                         backends::Priority priority) {
+  try {
+    return purge_batch(store, scope, before, limit, priority);
+  } catch (const backends::RowReferencedError&) {
+    if (!scope.keys) throw;
+  }
+  const std::size_t purged =
+      remove_unreferenced(store, *scope.keys, before, limit, [&](const backends::KeyBounds& part, std::size_t most) {
+        return purge_batch(store, {part, false}, before, most, priority);
+      });
+  return purged == limit || !scope.rest ? purged
+                                        : purged + purge_batch(store, {std::nullopt}, before, limit - purged, priority);
 }
 
 // A server reuses the room of deleted events by itself. Only the rows of aggregates' locks are left behind.

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "common/claim/write_once_rows.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "remote/remote_operations.hpp"
 
 namespace waybill::remote {
@@ -36,9 +37,18 @@ std::vector<SettleStatus> complete_events(Store& store, std::span<const Completi
   const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
   // As after any success, the next wait ends at once only if an event is due.
   if (std::optional<ChangeTokens>& tokens = store.state_between_calls().change_tokens) tokens->due_events_hash = 0;
-  return store.write_idempotent("settle", [&] {
-    return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events, purge ? cursor : nullptr);
-  });
+  const auto complete = [&](bool deletes) {
+    return store.write_idempotent("settle", [&] {
+      return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events,
+                                     deletes ? cursor : nullptr);
+    });
+  };
+  try {
+    return complete(purge);
+  } catch (const backends::RowReferencedError&) {
+    if (!purge) throw;
+    return complete(false);  // The rows must be marked, or their events would be sent again.
+  }
 }
 
 }  // namespace waybill::remote

@@ -86,6 +86,7 @@ class SqliteDialect final : public backends::Dialect {
         .trigger_check_interval = std::chrono::seconds{0},  // An idle relay would not look again.
         .triggers_need_privilege = false,
         .triggers_follow_renames = true,
+        .foreign_key_check_interval = std::chrono::seconds{0},
         .numbered_parameters = true,
         .qualified_assignments = false,
         .enforces_types = false,

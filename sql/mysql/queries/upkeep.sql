@@ -39,6 +39,31 @@ WHERE publish_status IN (2, 4)
          BETWEEN 1 AND 50400, COALESCE(published_time, last_publish_time, create_time), update_time) < ?{unowed}
 ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
 
+-- name: referring_keys
+-- ? table. Each foreign key to it that can refuse or spread a DELETE, as ReferringKey of referenced_rows.cpp describes
+-- it, if it is in this database and the account may read its columns. These get other names in the condition, so that
+-- the names without a table mean the row at hand.
+SELECT link.referenced_table_name, link.table_name,
+       CONCAT('EXISTS (SELECT 1 FROM (SELECT ',
+              GROUP_CONCAT('`', REPLACE(link.column_name, '`', '``'), '` AS waybill_key', link.ordinal_position
+                           ORDER BY link.ordinal_position),
+              ' FROM `', REPLACE(link.table_name, '`', '``'), '`'),
+       CONCAT(') AS referring WHERE ',
+              GROUP_CONCAT('waybill_key', link.ordinal_position, ' = `',
+                           REPLACE(link.referenced_column_name, '`', '``'), '`'
+                           ORDER BY link.ordinal_position SEPARATOR ' AND '), ')'),
+       fk.delete_rule = 'CASCADE'
+FROM information_schema.referential_constraints AS fk
+STRAIGHT_JOIN information_schema.key_column_usage AS link
+  ON CAST(link.table_name AS BINARY) = CAST(fk.table_name AS BINARY)
+  AND CAST(link.constraint_name AS BINARY) = CAST(fk.constraint_name AS BINARY)
+WHERE fk.constraint_schema = DATABASE() AND fk.referenced_table_name = ? AND fk.delete_rule <> 'SET NULL'
+  AND link.table_schema = DATABASE() AND link.referenced_table_schema = DATABASE()
+GROUP BY link.referenced_table_name, link.table_name, link.constraint_name, fk.delete_rule
+HAVING MIN((link.table_name, link.column_name) IN (
+    SELECT table_name, column_name FROM information_schema.columns
+    WHERE table_schema = DATABASE() AND privileges LIKE '%select%'))
+
 -- name: archive_copy
 -- ids… It fails as a whole when the archive has one's id or number already.
 INSERT INTO biz_outbox_event_archive ({columns}, archive_time)
@@ -54,7 +79,7 @@ SELECT id FROM biz_outbox_event_archive FORCE INDEX (idx_archive_update_time)
 CROSS JOIN (SELECT CAST(? AS DATETIME(6)) AS moment) AS given
 WHERE update_time < moment
   AND IF(TIMESTAMPDIFF(SECOND, update_time, COALESCE(published_time, last_publish_time, create_time))
-         BETWEEN 1 AND 50400, COALESCE(published_time, last_publish_time, create_time), update_time) < moment
+         BETWEEN 1 AND 50400, COALESCE(published_time, last_publish_time, create_time), update_time) < moment{unowed}
 ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: purge_archived

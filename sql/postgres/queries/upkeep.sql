@@ -24,6 +24,30 @@ WHERE id IN ({list}) AND {from:cancel} AND deleted + 0 = 0
 SELECT id FROM biz_outbox_event WHERE publish_status + 0 IN (2, 4) AND update_time < ?{unowed}
 ORDER BY id LIMIT ? FOR UPDATE SKIP LOCKED
 
+-- name: referring_keys
+-- A partition's key that it has from its table is left out, and so is a table of which the role can't read all rows.
+SELECT concat(parent_schema.nspname, '.', parent.relname), concat(child_schema.nspname, '.', child.relname),
+    concat('EXISTS (SELECT FROM (SELECT ', renamed, ' FROM "', replace(child_schema.nspname, '"', '""'), '"."',
+           replace(child.relname, '"', '""'), '"'),
+    concat(') AS referring WHERE ', matched, ')'), confdeltype = 'c'
+FROM pg_constraint
+JOIN pg_class AS parent ON parent.oid = confrelid
+JOIN pg_namespace AS parent_schema ON parent_schema.oid = parent.relnamespace
+JOIN pg_class AS child ON child.oid = conrelid
+JOIN pg_namespace AS child_schema ON child_schema.oid = child.relnamespace
+CROSS JOIN LATERAL (
+    SELECT string_agg(concat('"', replace(own.attname, '"', '""'), '" AS waybill_key', place), ', ') AS renamed,
+        string_agg(concat('waybill_key', place, ' = "', replace(referred.attname, '"', '""'), '"'), ' AND ') AS matched,
+        bool_and(own.attnotnull) AS is_required,
+        bool_and(has_column_privilege(conrelid, own.attnum, 'SELECT')) AS is_readable
+    FROM generate_subscripts(conkey, 1) AS place
+    JOIN pg_attribute AS own ON own.attrelid = conrelid AND own.attnum = conkey[place]
+    JOIN pg_attribute AS referred ON referred.attrelid = confrelid AND referred.attnum = confkey[place]) AS key_columns
+WHERE contype = 'f' AND conparentid = 0 AND confrelid = to_regclass('"' || replace(?, '.', '"."') || '"')
+  AND (confdeltype IN ('a', 'r', 'c') OR confdeltype = 'n' AND is_required)
+  AND is_readable AND has_schema_privilege(child_schema.oid, 'USAGE') AND NOT row_security_active(conrelid)
+ORDER BY pg_constraint.oid
+
 -- name: archive_copy
 INSERT INTO biz_outbox_event_archive ({columns}, archive_time)
 SELECT {columns}, $now FROM biz_outbox_event WHERE id IN ({list})
@@ -32,7 +56,8 @@ SELECT {columns}, $now FROM biz_outbox_event WHERE id IN ({list})
 DELETE FROM biz_outbox_event WHERE id IN ({list})
 
 -- name: old_archived
-SELECT id FROM biz_outbox_event_archive WHERE update_time < ? ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
+SELECT id FROM biz_outbox_event_archive WHERE update_time < ?{unowed}
+ORDER BY update_time, id LIMIT ? FOR UPDATE SKIP LOCKED
 
 -- name: purge_archived
 DELETE FROM biz_outbox_event_archive WHERE id IN ({list})

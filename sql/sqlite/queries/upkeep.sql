@@ -45,12 +45,14 @@ WHERE id IN (SELECT value FROM json_each(?2)) AND (+publish_status = 2 OR +publi
   AND {finished_before}{unowed}
 
 -- name: referring_keys
--- ?1 table. Each enforced foreign key to it that can refuse or spread a DELETE: the table that has the key, its
--- columns, those that they refer to, and whether it cascades. A key that names no columns means the primary key.
-SELECT child.name, group_concat(printf('"%w"', link."from")),
-       group_concat(printf('"%w"', coalesce(link."to", (
-           SELECT name FROM pragma_table_info(?1) WHERE pk = link.seq + 1)))),
-       link.on_delete = 'CASCADE'
+-- ?1 table. Each enforced foreign key to it that can refuse or spread a DELETE, as ReferringKey of referenced_rows.cpp
+-- describes it. A key that names no columns means the primary key.
+SELECT lower(?1), lower(child.name),
+       printf('(%s) IN (SELECT %s FROM "%w"',
+              group_concat(printf('"%w"', coalesce(link."to", (
+                  SELECT name FROM pragma_table_info(?1) WHERE pk = link.seq + 1)))),
+              group_concat(printf('"%w"', link."from")), child.name),
+       ')', link.on_delete = 'CASCADE'
 FROM sqlite_schema AS child CROSS JOIN pragma_foreign_key_list(child.name) AS link
 WHERE child.type = 'table' AND instr(upper(child.sql), 'REFERENCES') > 0 AND link."table" = ?1 COLLATE NOCASE
 GROUP BY child.name, link.id

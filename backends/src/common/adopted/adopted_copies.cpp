@@ -283,8 +283,10 @@ std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_
 std::string RowCopies::referenced_original_condition() {
   const std::string referenced = referenced_condition(statements_, original_facts_.name);
   if (referenced.empty()) return {};
-  return "waybill_id IN (SELECT c.waybill_id FROM (SELECT * FROM " + sql_fragments_.at("original") + " WHERE " +
-         referenced + ") AS t JOIN " + table_ + " AS c ON " + sql_fragments_.at("copy_of") + ")";
+  // The last `waybill_id` is that of the copy at hand, so only its own original is looked up.
+  return "EXISTS (SELECT 1 FROM (SELECT c.waybill_id AS waybill_kept FROM " + table_ + " AS c JOIN (SELECT * FROM " +
+         sql_fragments_.at("original") + " WHERE " + referenced + ") AS t ON " + sql_fragments_.at("original_of") +
+         ") AS kept WHERE waybill_kept = waybill_id)";
 }
 
 void RowCopies::remove_originals(std::span<const std::int64_t> ids) {

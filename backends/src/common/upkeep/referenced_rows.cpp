@@ -5,48 +5,60 @@
 #include <algorithm>
 #include <vector>
 
-#include "waybill/detail/text.hpp"
+#include "common/dialect.hpp"
 
 namespace waybill::backends {
 namespace {
 
+/// A row of the query `referring_keys`.
 struct ReferringKey {
-  std::string table;
-  std::string columns;         ///< Quoted, with commas between them.
-  std::string parent_columns;  ///< The same, in the same order.
+  std::string parent;  ///< The table that the key refers to, spelled as `child` would be.
+  std::string child;
+  /// These two together are the condition that a row of `child` refers to the row at hand. A WHERE clause for the rows
+  /// of `child` may stand between them.
+  std::string opening;
+  std::string closing;
   bool cascades;
 };
 
-// `path` leads from the table of events through cascading keys to the table that is asked about. A cascade keeps a row
-// only if it reaches a row that must stay. That includes any other event, which may not have been delivered.
-std::string referenced_along(Statements& statements, std::vector<std::string> path) {
-  const auto read_key = [](const Statement& row) {
+std::vector<ReferringKey> keys_to(Statements& statements, const std::string& table) {
+  return rows_of(statements.named("referring_keys").add(table), [](const Statement& row) {
     return ReferringKey{std::string(row.text(0)), std::string(row.text(1)), std::string(row.text(2)),
-                        row.integer(3) != 0};
-  };
+                        std::string(row.text(3)), row.integer(4) != 0};
+  });
+}
+
+// `path` has the tables whose cascading keys lead from the table of events to `table`. A cascade keeps a row only if it
+// reaches a row that must stay. That includes any other event, which may not have been delivered.
+std::string referenced_along(Statements& statements, const std::string& table, const std::vector<std::string>& path) {
   std::string condition;
-  for (const ReferringKey& key : rows_of(statements.named("referring_keys").add(path.back()), read_key)) {
-    std::string rows = "SELECT " + key.columns + " FROM " + enclosed(key.table, '"');
+  for (const ReferringKey& key : keys_to(statements, table)) {
     // A brace would begin a placeholder. The database still enforces such a key.
-    if ((rows + key.parent_columns).find('{') != std::string::npos) continue;
-    if (const std::string child = detail::folded(key.table); key.cascades && child != path.front()) {
-      if (std::ranges::count(path, child) != 0) continue;
-      std::vector<std::string> longer = path;
-      longer.push_back(child);
-      const std::string kept = referenced_along(statements, std::move(longer));
+    if (key.opening.find('{') != std::string::npos || key.closing.find('{') != std::string::npos) continue;
+    std::vector<std::string> longer = path;
+    longer.push_back(key.parent);
+    std::string where;
+    if (key.cascades && key.child != longer.front()) {
+      if (std::ranges::count(longer, key.child) != 0) continue;
+      const std::string kept = referenced_along(statements, key.child, longer);
       if (kept.empty()) continue;
-      rows += " WHERE " + kept;
+      where = " WHERE " + kept;
     }
-    condition.append(condition.empty() ? "(" : " OR (").append(key.parent_columns).append(") IN (" + rows + ")");
+    condition.append(condition.empty() ? "" : " OR ").append(key.opening).append(where).append(key.closing);
   }
   return condition;
 }
 
 }  // namespace
 
+// Only the answer that there is no key is remembered. A remembered condition could name a table that has been dropped.
 std::string referenced_condition(Statements& statements, const std::string& table) {
-  return statements.driver().text("referring_keys").empty() ? ""
-                                                            : referenced_along(statements, {detail::folded(table)});
+  const auto now = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point& next_check = statements.next_foreign_key_check(table);
+  if (now < next_check) return {};
+  std::string condition = referenced_along(statements, table, {});
+  if (condition.empty()) next_check = now + statements.driver().dialect->traits().foreign_key_check_interval;
+  return condition;
 }
 
 // NOT would leave out every row as soon as one referring column is NULL.

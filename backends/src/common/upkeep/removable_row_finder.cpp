@@ -13,6 +13,7 @@
 #include <limits>
 
 #include "common/times/stored_ages.hpp"
+#include "common/upkeep/referenced_rows.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/wait.hpp"
 
@@ -42,7 +43,64 @@ KeyBound key_of_row(const Statement& row, std::size_t columns) {
   return key;
 }
 
+/// Returns the keys of the first rows within `keys` that finished before `before`, and moves `keys.after` behind the
+/// rows that were read. Returns nullopt if there are no more rows.
+std::optional<std::vector<KeyBound>> take_due_keys(Table& table, KeyBounds& keys, Timestamp before) {
+  constexpr std::size_t kRows = 1000;
+  const std::size_t columns = table.range_key_column_count();
+  std::vector<KeyBound> due;
+  KeyBound last = keys.after;
+  for (const Query row(finish_times_of(table, keys, kRows)); row->next();) {
+    last = key_of_row(*row, columns);
+    if (row->optional_time(static_cast<int>(columns)).value_or(Timestamp::max()) < before) due.push_back(last);
+  }
+  if (last == keys.after) return std::nullopt;
+  keys.after = std::move(last);
+  return due;
+}
+
 }  // namespace
+
+std::size_t remove_unreferenced(OpenStore& store, const KeyBounds& keys, Timestamp before, std::size_t limit,
+                                const std::function<std::size_t(const KeyBounds&, std::size_t)>& remove) {
+  constexpr std::size_t kMaxRefusedRows = 256;
+  const auto with_advice = [](const RowReferencedError& error) {
+    return RowReferencedError(error.code(), error.what() + std::string("; to have such events passed over, grant "
+                                                                       "SELECT and REFERENCES on the referring table"));
+  };
+  try {
+    return remove(keys, limit);
+  } catch (const RowReferencedError& error) {
+    if (store.guarded("purge", [&] { return store.table().range_key_column_count(); }) == 0) throw with_advice(error);
+  }
+  std::size_t removed = 0;
+  std::size_t refused = 0;
+  for (KeyBounds unread = keys; removed < limit;) {
+    KeyBounds batch = unread;
+    const auto due = store.read("purge", [&] { return take_due_keys(store.table(), unread, before); });
+    if (!due) break;
+    // A batch halves at a refusal, and doubles after a success.
+    std::size_t size = due->size();
+    for (std::span rest(*due); !rest.empty() && removed < limit;) {
+      size = std::min({size, rest.size(), limit - removed});
+      batch.last = rest[size - 1];
+      std::size_t next_size = 1;
+      try {
+        removed += remove(batch, size);
+        next_size = 2 * size;
+      } catch (const RowReferencedError& error) {
+        if (size > 1) {
+          size /= 2;
+          continue;
+        }
+        if (++refused > kMaxRefusedRows) throw with_advice(error);
+      }
+      batch.after = batch.last;
+      rest = rest.subspan(std::exchange(size, next_size));
+    }
+  }
+  return removed;
+}
 
 // A key_column_count_ of 0 means that the table's key can't be searched by ranges, so the whole table is searched.
 bool RemovableRowFinder::has_any(Removal removal, Timestamp before) {

@@ -98,4 +98,12 @@ class RemovableRowFinder {
   std::size_t rows_left_in_batch_{0};  ///< How many due rows of the current batch are still to be removed.
 };
 
+/// Removes up to `limit` events within `keys` that finished before `before`, and returns how many. `remove` does so for
+/// a range, in one transaction. Where that throws RowReferencedError, the range is halved until the rows that the
+/// server refuses stand alone, and those are passed over. Each of them costs failed transactions, so the error is
+/// thrown after all if they are many, or if the key allows no ranges.
+[[nodiscard]] std::size_t remove_unreferenced(OpenStore& store, const KeyBounds& keys, Timestamp before,
+                                              std::size_t limit,
+                                              const std::function<std::size_t(const KeyBounds&, std::size_t)>& remove);
+
 }  // namespace waybill::backends
