@@ -324,7 +324,8 @@ class Rows(Case):
     def test_delete_after_keeps_only_the_rows_that_a_foreign_key_protects(self):
         [(key_type,)] = self.sql(
             "SELECT " + ("data_type" if KIND == "postgres" else "column_type") + " FROM information_schema.columns "
-            "WHERE table_name = 'jobs' AND column_name = 'id'" + " AND table_schema = DATABASE()" * (KIND != "postgres"))
+            "WHERE table_name = 'jobs' AND column_name = 'id'" +
+            " AND table_schema = DATABASE()" * (KIND != "postgres"))
         # The catalogue's key of the first table is followed. The brace in the second leaves it to the server to refuse.
         tables = "receipt", '"odd{"' if KIND == "postgres" else "`odd{`"
         for table in tables:

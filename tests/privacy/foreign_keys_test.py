@@ -75,7 +75,7 @@ class OnEveryStore:
 
     def test_events_that_are_deleted_on_delivery_are_sent_once(self):
         self.protect()
-        self.ask("rules", "--purge-after", "0s")
+        self.ask("rules", "purge-after=1s")
         self.assertEqual((len(self.deliver()), self.deliver()), (len(ALL), []))
         self.assertEqual(self.sql("SELECT count(*) FROM biz_outbox_event WHERE publish_status <> 2")[0][0], 0)
 
@@ -141,7 +141,7 @@ class OnServers(OnEveryStore):
 
     def test_events_that_are_deleted_on_delivery_are_sent_once_beside_keys_that_the_relay_cannot_see(self):
         self.protect()
-        self.ask("rules", "--purge-after", "0s")
+        self.ask("rules", "purge-after=1s")
         self.use_narrow_account()
         self.assertEqual((len(self.deliver()), self.deliver()), (len(ALL), []))
 
