@@ -219,6 +219,8 @@ class OnPostgres(OnServers, Case):
         self.refer('"Shop"."a ""b?"', ["E1", "E2"], "DEFERRABLE INITIALLY DEFERRED")
         self.refer("hint", ["E5"], "ON DELETE SET NULL")
         self.assertRegex(self.ask(*REMOVALS["purge"], "--dry-run").stdout, r"\b5 events")
+        self.sql("DROP TABLE hint")
+        self.refer("receipt", ["E5"], "ON DELETE RESTRICT")
         self.use_narrow_account()
         self.check_removal("purge")
 
