@@ -151,8 +151,10 @@ class OnServers(OnEveryStore):
         self.deliver()
         self.refer("receipt", many)
         account = self.use_narrow_account()
-        self.assertIn("grant SELECT and REFERENCES", self.ask("purge", "--older-than", "0s", status=1).stderr)
-        self.sql(f"GRANT SELECT, REFERENCES ON receipt TO {account}")
+        self.assertIn("passed over, grant SELECT", self.ask("purge", "--older-than", "0s", status=1).stderr)
+        self.sql(f"GRANT SELECT ON receipt TO {account}")
+        if self.server.startswith("mysql"):  # MariaDB shows a key's action only with a privilege on the database.
+            self.sql(f"GRANT REFERENCES ON * TO {account}")
         self.ask("purge", "--older-than", "0s")
         self.assertEqual(self.left(), many)
 

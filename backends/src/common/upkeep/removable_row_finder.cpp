@@ -65,8 +65,11 @@ std::size_t remove_unreferenced(OpenStore& store, const KeyBounds& keys, Timesta
                                 const std::function<std::size_t(const KeyBounds&, std::size_t)>& remove) {
   constexpr std::size_t kMaxRefusedRows = 256;
   const auto with_advice = [](const RowReferencedError& error) {
-    return RowReferencedError(error.code(), error.what() + std::string("; to have such events passed over, grant "
-                                                                       "SELECT and REFERENCES on the referring table"));
+    return RowReferencedError(
+        error.code(),
+        error.what() +
+            std::string("; to have such events passed over, grant "
+                        "SELECT on the referring table, and on MySQL or MariaDB REFERENCES on the database"));
   };
   try {
     return remove(keys, limit);
