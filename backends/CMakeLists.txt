@@ -6,14 +6,14 @@ waybill_sources_in(waybill_backends src builtin open)
 waybill_sources_in(waybill_backends src/common backups consuming counters positions queries raw_value requests rollup
   sql_template statements subscription_changes subscription_tables unoffered)
 waybill_sources_in(waybill_backends src/common/adopted adopted_copies adopted_copies_init adopted_delivery_key
-  adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_registration adopted_schema adopted_show
-  adopted_sql adopted_store adopted_table adopted_values adopted_views)
+  adopted_fields adopted_filters adopted_key_reuse adopted_keys adopted_order adopted_registration adopted_schema
+  adopted_show adopted_sql adopted_store adopted_table adopted_values adopted_views)
 waybill_sources_in(waybill_backends src/common/claim claim_passes holding_events new_event_cursor refused_rows
   repetitions saved_cursor write_once_rows)
 waybill_sources_in(waybill_backends src/common/inbox memory_inbox)
 waybill_sources_in(waybill_backends src/common/rules option_rules)
-waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings first_notes init_run schema
-  table_facts table_maker table_shape)
+waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings first_notes init_run
+  init_script schema table_facts table_maker table_shape)
 waybill_sources_in(waybill_backends src/common/times column_times stored_ages time_zone zone_question zone_watch)
 waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks referenced_rows removable_row_finder
   removal_scope scheduled_changes)
@@ -134,7 +134,7 @@ waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binl
   sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards stored_programs
   log_members count_blocks removal_scope referenced_rows attached_partitions
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
-  sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
+  sqlite_dependents sqlite_wal_damage _dialect adopted_fields adopted_order column_times init_script
   shape adopted_filters adopted_sql adopted_table adopted_views repetitions sql_template table_facts unoffered zone_watch
   mysql_cluster mysql_setup mysql_tls mysql_zone zone_question sqlite_losses sqlite_time_forms
   _clock _upkeep /queries adopted_copies adopted_delivery_key adopted_registration mysql_store

@@ -34,7 +34,7 @@ TEST_CASE_METHOD(FirstCopies, "init's script misses no row that is committed bet
   ShopCommand command(*shop);
   command.configure(std::string("[table]\nname = 'note'\ncolumns = { event_payload = 'body' }\n") +
                     (model.skip_existing ? "existing = 'skip'\n" : ""));
-  const std::string script = command.ok({"init", "--print-sql"}) + "\n";
+  const std::string script = command.ok({"init", "--print-sql", "--dialect", "any"}) + "\n";
   // The shop has Waybill's own tables, so only the part for this table is run. It ends with a note.
   const std::size_t own = script.find("CREATE TABLE IF NOT EXISTS waybill_delivery ");
   const std::size_t first_copy = script.find("INSERT INTO waybill_delivery_copy");

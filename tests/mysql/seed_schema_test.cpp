@@ -37,7 +37,7 @@ std::string shape_of(MysqlDatabase& database, const std::string& table) {
   return database.value(
              "SELECT GROUP_CONCAT(CONCAT_WS(' ', column_name, column_type, is_nullable, column_default, extra) "
              "ORDER BY ordinal_position SEPARATOR '\n') FROM information_schema.columns" +
-             where + " AND extra NOT LIKE '%INVISIBLE%'") +
+             where) +
          "\n" +
          database.value(
              "SELECT GROUP_CONCAT(CONCAT_WS(' ', index_name, seq_in_index, column_name, non_unique) "

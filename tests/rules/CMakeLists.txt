@@ -3,7 +3,7 @@ if(TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAY
   add_test(NAME rules.command COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_test.py)
   add_test(NAME rules.deletion COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/deletion_test.py)
   set(quick rules.deletion)
-  foreach(script IN ITEMS creation upgrade)
+  foreach(script IN ITEMS creation script upgrade)
     foreach(kind IN ITEMS Sqlite Mysql Postgres)
       string(TOLOWER rules.${script}.${kind} name)
       add_test(NAME ${name} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${script}_test.py -k On${kind})

@@ -152,7 +152,7 @@ class OnPostgres(OnNewStore, OnServer):
 class OnMysql(OnServer):
     def create_applications_outbox(self):
         """It has the columns of Waybill's, but the times and the collation of an application's own table."""
-        script = self.ask("init", "--print-sql").stdout.split(";\n\n")
+        script = self.ask("init", "--print-sql", "--dialect", "any").stdout.split(";\n\n")
         sql(self.url, "DROP TABLE IF EXISTS biz_outbox_event")
         sql(self.url, next(one for one in script if "EXISTS biz_outbox_event (" in one))
         sql(self.url, "ALTER TABLE biz_outbox_event MODIFY event_no varchar(64) COLLATE utf8mb4_general_ci NOT NULL, "

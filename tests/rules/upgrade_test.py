@@ -28,6 +28,7 @@ class Format:
     has_qualified_function: bool = False  # On PostgreSQL, waybill_append names its tables with their schema.
     has_maker_note: bool = False
     has_age_indexes: bool = False  # They are those of the subscription tables.
+    has_insert_time: bool = False  # On MySQL.
     preset: dict | None = None  # The rules of `production`, if the release had presets.
 
 
@@ -42,6 +43,7 @@ def formats():
         "stored rules": {"preset": FIRST_PRESET},
         "forty attempts in the preset": {"preset": LATER_PRESET},
         "indexes of ages": {"has_age_indexes": True},
+        "insert_time": {"has_insert_time": True},
     }.items():
         format_ = replace(format_, **changes)
         yield name, format_
@@ -84,6 +86,9 @@ class OnOlderStore(OnStore):
             if format_.has_room_column and self.url.startswith("mysql"):
                 session("ALTER TABLE biz_outbox_event ADD waybill_room VARBINARY(56) "
                         "AS (IF(last_publish_time IS NULL, REPEAT(' ', 56), NULL)) STORED INVISIBLE")
+            if format_.has_insert_time and self.url.startswith("mysql"):
+                session("ALTER TABLE biz_outbox_event ADD insert_time DATETIME(6) "
+                        "DEFAULT CURRENT_TIMESTAMP(6) INVISIBLE")
 
     def event(self, number, aggregate=None, topic="good", days=0, **columns):
         """Returns the INSERT of an event that was written and last changed so many days from now."""
@@ -182,7 +187,7 @@ class OnEveryStore:
                 self.write_history()
                 self.write("DELETE FROM waybill_note")
             with Session(self.url) as client:
-                for statement in self.ask("init", "--print-sql").stdout.split(";\n\n"):
+                for statement in self.ask("init", "--print-sql", "--dialect", "any").stdout.split(";\n\n"):
                     with contextlib.suppress(*client.errors):
                         client(statement)
             self.assertEqual(sql(self.url, "SELECT name FROM waybill_note WHERE name IN ('rules', 'former attempts')"),

@@ -20,6 +20,7 @@ from writers_ids import WritersIds
 
 COMMAND, DIALECT = sys.argv[1:3]
 OUTBOX, ARCHIVE, JOBS = "biz_outbox_event", "biz_outbox_event_archive", "biz_message_event"
+INSERT_TIME = "insert_time DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6)"
 LATELY = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=30)
 
 
@@ -198,8 +199,7 @@ class OnEachDatabase(RefusedRows, WritersIds):
 
     def test_the_statements_of_print_sql_can_run_one_by_one_inside_a_migration_tools_transaction(self):
         script = self.waybill("init", "--print-sql").stdout
-        # A tool may strip that one comment without harm.
-        self.assertNotRegex(script.replace("/*! INVISIBLE */", ""), r"(?m)/\*|--|^(BEGIN|COMMIT)")
+        self.assertNotRegex(script, r"(?m)/\*|--|^(BEGIN|COMMIT)")
         statements = script.strip().split(";\n\n")
         self.assertEqual(len(statements), re.sub(r"(?s)(\$\w*\$|').*?\1", "", script).count(";"))
         for statement in ["BEGIN", *statements, "COMMIT"]:
@@ -211,7 +211,7 @@ class OnEachDatabase(RefusedRows, WritersIds):
 
 
 class OnSqlite(Store, OnEachDatabase):
-    tool = "Django"
+    tool, generated_key = "Django", "INTEGER PRIMARY KEY"
 
     def setUp(self):
         self.path = Path(self.enterContext(tempfile.TemporaryDirectory())) / "a.db"
@@ -294,7 +294,7 @@ class OnSqlite(Store, OnEachDatabase):
 
 
 class OnServer(Store):
-    tool = "Hibernate"
+    tool, generated_key = "Hibernate", "BIGINT AUTO_INCREMENT PRIMARY KEY"
     server = None
 
     def setUp(self):
@@ -321,17 +321,33 @@ class OnServer(Store):
     def truncate(self):
         self.sql(f"TRUNCATE {OUTBOX}")
 
-    def test_reversed_ids_are_found_within_one_second_once_init_has_added_its_column(self):
+    def has_insert_time(self, table=OUTBOX):
+        return "insert_time" in self.sql(f"SHOW CREATE TABLE {table}")[0][1]
+
+    def test_init_removes_the_invisible_insert_time_once_no_transaction_is_in_the_way(self):
         self.waybill("init")
-        self.sql(f"ALTER TABLE {OUTBOX} DROP insert_time")
-        self.insert("earlier", id=1 << 50, publish_status=2)
+        self.assertFalse(self.has_insert_time())
+        self.sql(f"ALTER TABLE {OUTBOX} ADD {INSERT_TIME} INVISIBLE")
+        self.insert("sent", publish_status=2)
+        self.archive()
         self.assertEqual(self.findings(), {})
-        self.assertIn("insert_time", self.mend())
-        for number, own_id in (("paid", 9 << 50), ("shipped", 8 << 50)):
-            self.insert(number, id=own_id, create_time=self.time(0), publish_status=2)
-        self.assertRegex(self.waybill("check", status=1).stdout, "shipped of ORDER 1 was written after paid")
-        self.assertEqual(len(self.sql(f"SELECT * FROM {OUTBOX}")[0]), 27)
-        self.assertNotIn("insert_time", self.sql(f"SHOW CREATE TABLE {ARCHIVE}")[0][1])
+        with Session(self.url) as writer:
+            writer.each("BEGIN", f"SELECT * FROM {OUTBOX}")
+            self.assertRegex(self.waybill("init").stderr, f"insert_time of {OUTBOX} stays")
+        self.assertEqual((self.has_insert_time(), self.has_insert_time(ARCHIVE)), (True, False))
+        self.sql(f"ALTER TABLE {ARCHIVE} ADD {INSERT_TIME} INVISIBLE")
+        self.assertIn("removed the unused column insert_time", self.mend())
+        self.assertEqual((self.has_insert_time(), self.has_insert_time(ARCHIVE)), (False, False))
+
+    def test_an_insert_time_that_is_visible_or_in_an_index_is_the_users_and_stays(self):
+        self.waybill("init")
+        self.sql(f"ALTER TABLE {OUTBOX} ADD {INSERT_TIME} INVISIBLE, ADD KEY mine (topic, insert_time)")
+        self.assertEqual(self.mend(), "")
+        self.sql(f"ALTER TABLE {OUTBOX} DROP KEY mine, MODIFY {INSERT_TIME} COMMENT 'not invisible'")
+        self.insert("sent", publish_status=2)
+        self.mend()
+        self.archive()
+        self.assertEqual(self.sql(f"SELECT COUNT(insert_time) FROM {ARCHIVE}"), [(1,)])
 
     def refusals(self, condition):
         return [[f"CREATE TRIGGER refuses BEFORE UPDATE ON {OUTBOX} FOR EACH ROW IF {condition} THEN "
@@ -375,6 +391,7 @@ class OnServer(Store):
 
 class OnPostgres(Store, OnEachDatabase):
     tool, unique_key = "ORM", "uk_outbox_event_no"
+    generated_key = "BIGSERIAL PRIMARY KEY"
 
     def setUp(self):
         server, name = os.environ["WAYBILL_TEST_POSTGRES"], f"waybill_own_{os.getpid()}"

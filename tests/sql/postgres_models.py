@@ -18,7 +18,7 @@ TESTED_ELSEWHERE |= dict.fromkeys(["wake_trigger", "take_wake_lock", "dumped_tab
                                    "check_sequence", "check_server", "has_unfinished_replay_index"], "tests/postgres")
 TESTED_ELSEWHERE |= dict.fromkeys(["role_name", "lacking_rights"], "tests/advice")
 TESTED_ELSEWHERE |= dict.fromkeys(["has_function", "has_index", "has_trigger", "free_index_name", "shape_columns",
-                                   "shape_keys", "last_drawn_id", "raise_ids"], "own_tables_test.py")
+                                   "shape_keys", "last_drawn_id"], "own_tables_test.py")
 TESTED_ELSEWHERE |= dict.fromkeys(["has_relation", "create_beside_store", "hidden_rows", "hidden_sequences",
                                    "check_function", "check_slots"], "tests/postgres_operation/access_test.py")
 TESTED_ELSEWHERE["floor_facts"] = "tests/postgres_operation/order_test.py"

@@ -43,6 +43,7 @@ struct Driver {
   /// A lower schema version means that a process is still creating the tables, or has died doing so. That happens only
   /// where each CREATE TABLE is committed by itself.
   std::size_t least_whole_version{0};
+  bool is_script{false};  ///< What it is asked to write is only printed, for `init --print-sql`.
 };
 
 /// Finds a query in a dialect's kQueries, which are sorted by name. Returns nothing for an unknown name.

@@ -55,7 +55,6 @@ void require_usable(const TableShape& outbox) {
   std::vector<std::string> problems;
   for (const ColumnShape& wanted :
        backends::parse_table_shape(rules.migrations_sql, outbox.name, rules.has_backslash_escapes).columns) {
-    if (wanted.name == backends::kInsertTimeColumn) continue;
     const ColumnShape* real = outbox.column(wanted.name);
     if (real == nullptr)
       problems.push_back(wanted.name + " is missing");

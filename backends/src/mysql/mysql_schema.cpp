@@ -92,7 +92,7 @@ std::string word_behind(const std::string& text, std::string_view mark) {
   return text.substr(begin, text.find(' ', begin) - begin);
 }
 
-std::vector<MissingPart> missing_of(Statements& statements, std::string_view script) {
+std::vector<MissingPart> missing_of(Statements& statements, std::string_view script, const MysqlOptions& options = {}) {
   std::vector<MissingPart> missing;
   for (const std::string& statement : statements_of(script)) {
     const bool creates = statement.starts_with("CREATE TABLE");
@@ -107,7 +107,7 @@ std::vector<MissingPart> missing_of(Statements& statements, std::string_view scr
       if (there.count(name) == 0) missing.push_back({table, name, "ALTER TABLE " + table + " ADD " + key});
     }
   }
-  return own_parts(statements, shape_rules({}), std::move(missing));
+  return own_parts(statements, shape_rules(options), std::move(missing));
 }
 
 /// Adds the spacers of waybill_lock to the parts, if the database lacks them or their table.
@@ -170,14 +170,16 @@ bool note_applications_tables(backends::InitRun& run, Connection& connection, co
   const std::optional<backends::TableShape> outbox = applications_table(statements, backends::kOutboxName);
   if (!outbox && (found != 0 || !has_applications_jobs(statements))) return false;
   if (outbox && !options.table && !options.convert) require_usable(*outbox);
-  create_note_table(statements, options);
+  const bool is_script = statements.driver().is_script;
+  if (!is_script) create_note_table(statements, options);  // A script has its notes after all tables.
   if (outbox && found != 0) note_replaced_outbox(run);
   note_makers(statements, shape_rules({}));
   const Zone zone = noted_zone(statements) == "" ? given_zone(statements, options) : nullptr;
   if (!zone) return false;
   const std::string table = outbox ? backends::kOutboxName : backends::kJobsName;
-  run.change("store", "the time zone " + zone->name() + " for " + table,
-             [&] { (void)move_tables(connection, "", *zone); });
+  run.change("store", "the time zone " + zone->name() + " for " + table, [&] {
+    is_script ? convert_times(statements, "", *zone, connection.now()) : (void)move_tables(connection, "", *zone);
+  });
   return true;
 }
 
@@ -197,15 +199,59 @@ void run_migrations(Connection& connection, const MysqlOptions& options, std::si
   }
 }
 
-/// Returns whether the store has got its first time zone.
-bool run_init(Connection& connection, const MysqlOptions& options, std::vector<std::string>* plan) {
-  backends::InitRun run(connection.statements(), options.log, first_rules_of(options, connection.now()), plan);
+/// Returns whether the table has the column that release 0.6.0 added, and no index of the user's needs it.
+bool has_unused_insert_time(const backends::TableShape& table) {
+  const backends::ColumnShape* column = table.column("insert_time");
+  const auto needs_it = [](const backends::KeyShape& key) {
+    return std::count(key.columns.begin(), key.columns.end(), "insert_time") != 0;
+  };
+  return column != nullptr && column->type == "datetime(6)" &&
+         backends::are_equivalent_expressions(column->default_value, "current_timestamp(6)") &&
+         (column->ignored_clauses == " INVISIBLE" || column->ignored_clauses == " /*!80023 INVISIBLE */") &&
+         std::none_of(table.keys.begin(), table.keys.end(), needs_it);
+}
+
+// Migration tools stumble over that column, but the store works with it. So it is only removed where that costs writers
+// nothing: without copying the table, without waiting for long, and not in a cluster, where DDL aborts transactions.
+void remove_insert_time(backends::InitRun& run, Connection& connection) {
+  for (const std::string table : {"biz_outbox_event", "biz_outbox_event_archive"}) {
+    const backends::DriftCheckRules rules = shape_rules({});
+    const backends::TableShape shape = backends::if_visible([&] { return rules.read(run.statements(), table); });
+    if (!has_unused_insert_time(shape) || is_application_owned(run.statements(), rules, shape)) continue;
+    const std::string drop = "ALTER TABLE " + table + " DROP COLUMN insert_time";
+    const auto leave = [&](const std::string& why) {
+      if (run.log())
+        run.log()(LogLevel::info, "the unused column insert_time of " + table + " stays (" + why +
+                                      "); to remove it at a quiet time: " + drop);
+    };
+    if (connection.has_other_primaries()) return leave("a cluster stops its writers for each change of a table");
+    try {
+      run.change("remove", "the unused column insert_time of " + table, [&] {
+        connection.execute("SET lock_wait_timeout = 1");  // Writers wait behind it.
+        run.statements().driver().execute(drop + ", ALGORITHM = INSTANT", "");
+      });
+    } catch (const ServerError& error) {
+      if (error.traits().breaks_connection) throw;
+      leave(error.what());
+    }
+  }
+}
+
+struct InitResult {
+  bool has_new_zone;       ///< The store has got its first time zone.
+  std::string rules_note;  ///< The name of the note with the rules of the options' table.
+};
+
+InitResult run_init(backends::InitRun& run, Connection& connection, const MysqlOptions& options) {
   Statements& statements = run.statements();
   const std::size_t found = known_version(statements, "the database");
-  if (is_on_own_layout(options) && options.time_zone.empty())
+  // The script for a new store may be meant for another server, so it leaves the question to the first relay.
+  if (is_on_own_layout(options) && options.time_zone.empty() && !(found == 0 && statements.driver().is_script))
     require_zone_of_event_tables(connection.statements(), found == 0);
   const bool has_new_zone = note_applications_tables(run, connection, options, found);
-  const auto missing = [&](const std::string& script) { return missing_of(statements, render(script, options)); };
+  const auto missing = [&](const std::string& script) {
+    return missing_of(statements, render(script, options), options);
+  };
   const std::string whole = current_schema(options) + std::string(texts::create_subscription_tables) + "\n" +
                             std::string(options.full_indexes ? texts::full_indexes : "");
   // The type of the payload is chosen once, when the table becomes waybill's.
@@ -215,13 +261,14 @@ bool run_init(Connection& connection, const MysqlOptions& options, std::vector<s
                                .missing = [&] { return with_lock_spacers(statements, missing(whole)); },
                                .migrate = [&](std::size_t from) { run_migrations(connection, options, from); },
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
-  run.add_delivery_tables(options.table, missing, [](const auto& work) { work(); });
-  run.update_default_attempts(shape_rules({}), [&](const std::string& table) {
+  std::string rules_note = run.add_delivery_tables(options.table, missing, [](const auto& work) { work(); });
+  run.update_default_attempts(shape_rules(wanted), [&](const std::string& table) {
     connection.execute("SET lock_wait_timeout = 1");  // Writers wait behind it.
-    connection.change_schema("ALTER TABLE " + table + " ALTER COLUMN max_retry_count SET DEFAULT " +
-                             std::to_string(kDefaultAttempts));
+    statements.driver().execute(
+        "ALTER TABLE " + table + " ALTER COLUMN max_retry_count SET DEFAULT " + std::to_string(kDefaultAttempts), "");
   });
-  return has_new_zone;
+  remove_insert_time(run, connection);
+  return {has_new_zone, std::move(rules_note)};
 }
 
 void init_in_turn(const MysqlOptions& options) {
@@ -237,64 +284,97 @@ void init_in_turn(const MysqlOptions& options) {
     // The last holder may have given the store its time zone, which a connection reads when it is opened.
     connection.read_zone(options);
   }
-  if (!run_init(connection, options, nullptr)) return;
+  backends::InitRun run(connection.statements(), options.log, first_rules_of(options, connection.now()), nullptr);
+  if (!run_init(run, connection, options).has_new_zone) return;
   Connection in_zone(options);
   set_time_defaults(in_zone, in_zone.now());
 }
 
+/// Gives the columns that the script defines for the outbox and the job queue their default in that zone.
+std::string with_defaults_in(const Zone& zone, Timestamp now, std::string_view script) {
+  if (!zone) return std::string(script);
+  std::string text;
+  for (std::string& statement : statements_of(script)) {
+    for (const std::string table : {backends::kOutboxName, backends::kJobsName})
+      if (statement.starts_with("CREATE TABLE IF NOT EXISTS " + table + " ") ||
+          statement.starts_with("ALTER TABLE " + table + " "))
+        statement = backends::replaced_everywhere(std::move(statement), "DEFAULT (UTC_TIMESTAMP(6))",
+                                                  "DEFAULT " + time_default_sql(*zone, now));
+    text += statement + ";\n\n";
+  }
+  return text;
+}
+
+std::string record_migration_sql(std::size_t version) {
+  return "INSERT IGNORE INTO waybill_schema (version, name)\nVALUES (" + std::to_string(version) + ", '" +
+         std::string(texts::kSchema[version - 1].name) + "');\n\n";
+}
+
+/// Returns the script for a new store.
 std::string printed_schema(const MysqlOptions& options) {
+  const Timestamp now = options.clock ? options.clock->now() : SystemClock{}.now();
+  const Zone zone = is_on_own_layout(options) ? backends::TimeZone::find_or_throw(options.time_zone) : nullptr;
   std::string text = std::string(texts::create_version_table) + ";\n\n";
   std::size_t version = 0;
   for (const auto& step : texts::kSchema) {
-    ++version;
-    text += render(step.text, options) + "\n\nINSERT IGNORE INTO waybill_schema (version, name)\nVALUES (" +
-            std::to_string(version) + ", '" + std::string(step.name) + "');\n\n";
+    text += render(step.text, options) + "\n\n" + record_migration_sql(++version);
   }
   text += std::string(texts::add_lock_spacers) + "\n\n";
   std::optional<Connection> connection;
   const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
   constexpr std::string_view kIfThere = "\nON DUPLICATE KEY UPDATE value = VALUES(value)";
+  // Like the other first notes, that of the zone must not reach tables that were there before.
+  if (is_move(zone, "", now))
+    text += first_note_sql(*driver_of(nullptr).dialect, std::string(notes::kTimeZone), zone->name(),
+                           notes::named(notes::kServedTable, known_table(backends::kJobsName)->delivery_table),
+                           {backends::kOutboxName, backends::kJobsName});
   text += delivery_tables_sql(driver_of(nullptr), kIfThere, options.table,
                               backends::server_option_rules(options).first_rules({}, {}), connect,
                               [&](const std::string& script) { return render(script, options); });
   text += render(texts::create_subscription_tables, options) + "\n\n";
   if (options.full_indexes) text += std::string(texts::full_indexes) + "\n";
-  // A script may go through Druid's pool, whose parser refuses the bare word. Both servers read the comment.
-  return backends::spaced_out(backends::replaced_everywhere(std::move(text), "INVISIBLE", "/*! INVISIBLE */"));
+  return backends::spaced_out(with_defaults_in(zone, now, text));
 }
 
-/// Returns the script without what would alter the application's tables, and with what `init` records about them.
-std::string beside_applications_tables(std::string script, Connection& connection, const MysqlOptions& options) {
-  Statements& statements = connection.statements();
-  std::vector<std::string> theirs;
-  for (const std::string table : {backends::kOutboxName, backends::kJobsName})
-    for (const std::string& name : {table, table + "_archive"})
-      if (applications_table(statements, name)) theirs.push_back(name);
-  if (theirs.empty()) return script;
-  script += '\n';  // An empty line follows each statement but the last.
-  const bool needs_zone = theirs.front() == backends::kOutboxName || has_applications_jobs(statements);
-  const auto note = [&](const std::string& name, const std::string& value) {
-    script += "INSERT IGNORE INTO waybill_note (name, value)\nVALUES ('" + name + "', '" + value + "');\n\n";
-  };
-  for (const std::string& table : theirs) {
-    for (std::size_t at = 0; (at = script.find("ALTER TABLE " + table + " ", at)) != std::string::npos;)
-      script.erase(at, script.find_first_not_of('\n', script.find(";\n", at) + 1) - at);
-    // Only tables that the script creates get first notes (first_notes.hpp), whose statements end in this way.
-    const std::string guard = "(SELECT 1 FROM " + table + ");\n\n";
-    for (std::size_t at = 0; (at = script.find(guard)) != std::string::npos;) {
-      const std::size_t begin = script.rfind("INSERT INTO", at);
-      script.erase(begin, at + guard.size() - begin);
+/// Returns what `init` would run on a database that has a table of events, and what opening the store would then do
+/// about its rules and its zone.
+std::string recorded_script(Connection& connection, const MysqlOptions& options) {
+  Statements& real = connection.statements();
+  const Timestamp now = connection.now();
+  const std::size_t found = known_version(real, "the database");
+  backends::InitScript script(real);
+  // Rules without a date leave the question of the zone to the first relay.
+  backends::InitRun run(real, options.log, first_rules_of(options, found == 0 ? Timestamp{} : now), script);
+  if (found == 0) script.add(std::string(texts::create_version_table));
+  const std::string rules = run_init(run, connection, options).rules_note;
+  // A script does not see that it has converted the table.
+  if (options.convert) run.statements().named("erase_note").add(notes::kApplicationsOutbox.name).run();
+  const backends::OptionRules asked = backends::server_option_rules(options);
+  const bool has_their_outbox = script.note(std::string(notes::kApplicationsOutbox)).has_value();
+  script.set_note(rules, asked.note_after_init(script.note(rules), {}, has_their_outbox, now));
+
+  const std::string noted = script.note(std::string(notes::kTimeZone)).value_or("");
+  Zone zone = backends::TimeZone::find_or_throw(noted.empty() ? "UTC" : noted);
+  if (is_on_own_layout(options)) {
+    const StoreRules stored = StoreRules::from_note(script.note(rules).value_or(""));
+    if (const Zone wanted = backends::TimeZone::find_or_throw(asked.values_by(stored).at("time_zone"));
+        is_move(wanted, noted, now)) {
+      zone = wanted;
+      convert_times(run.statements(), noted, *zone, now);
     }
-    if (!table.ends_with("_archive")) note(notes::named(notes::kApplicationsTable, table), "yes");
+    // A script that only renewed the defaults would never be empty.
+    for (std::string& change : time_default_changes(real, *zone, now, !script.is_empty()))
+      script.add(std::move(change));
   }
-  const Zone zone = needs_zone ? given_zone(statements, options) : nullptr;
-  if (!zone) return script;
-  note(std::string(notes::kTimeZone), zone->name());
-  for (const std::string table : {backends::kOutboxName, backends::kJobsName})
-    for (const char* column : {"create_time", "update_time"})
-      if (std::count(theirs.begin(), theirs.end(), table) == 0)
-        script += time_default_sql(table, column, *zone, connection.now()) + ";\n\n";
-  return script;
+
+  std::string text = with_defaults_in(zone, now, script.schema_changes());
+  if (text.find("ALTER TABLE") != std::string::npos)
+    text = kShortenTableWait + (";\n" + text) + kRestoreTableWait + ";\n";
+  // The note of the zone must match the rows, also if the script fails.
+  const bool moves = script.writes().find("UPDATE IGNORE") != std::string::npos;
+  text += moves ? "START TRANSACTION;\n" + script.writes() + "COMMIT;\n" : script.writes();
+  for (std::size_t done = found; done < texts::kSchema.size(); ++done) text += record_migration_sql(done + 1);
+  return backends::spaced_out(without_comments(std::move(text), is_mariadb(connection.handle())));
 }
 
 }  // namespace
@@ -369,14 +449,19 @@ std::string mysql_schema_sql(const MysqlOptions& options, MysqlServerKind kind) 
 }
 
 std::string mysql_schema_sql_for_database(const MysqlOptions& options) {
-  const std::string script = mysql_schema_sql(options, mysql_server_kind(options));
+  const MysqlServerKind kind = mysql_server_kind(options);
+  const MysqlOptions reading = remote::in_mode(options, OpenMode::read_only);
+  std::optional<mysql::Connection> connection;
   try {
-    mysql::Connection connection(remote::in_mode(options, OpenMode::read_only));
-    return mysql::beside_applications_tables(script, connection, options);
+    connection.emplace(reading).execute("SET SESSION TRANSACTION READ ONLY");
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema && error.code() != ErrorCode::denied) throw;
-    return script;  // The database may be made later, by the tool that runs the script.
+    // The database may be made later, by the tool that runs the script.
+    if (options.log) options.log(LogLevel::warning, error.what() + std::string(". So the text is for a new store"));
+    return mysql_schema_sql(options, kind);
   }
+  return backends::has_event_tables(connection->statements()) ? mysql::recorded_script(*connection, reading)
+                                                              : mysql_schema_sql(options, kind);
 }
 
 MysqlServerKind mysql_server_kind(const MysqlOptions& options) {
@@ -390,7 +475,8 @@ std::vector<std::string> mysql_init_plan(const MysqlOptions& options) {
   mysql::Connection connection(reading);
   connection.execute("SET SESSION TRANSACTION READ ONLY");
   std::vector<std::string> plan;
-  if (mysql::run_init(connection, reading, &plan)) return plan;
+  backends::InitRun run(connection.statements(), options.log, mysql::first_rules_of(options, connection.now()), &plan);
+  if (mysql::run_init(run, connection, reading).has_new_zone) return plan;
   const mysql::Zone asked = connection.statements().driver().writers_zone;
   const std::string noted = mysql::noted_zone(connection.statements()).value_or("");
   if (mysql::is_on_own_layout(options) && mysql::is_move(asked, noted, connection.now()))

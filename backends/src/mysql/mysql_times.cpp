@@ -90,55 +90,65 @@ void require_zone_of_event_tables(Statements& statements, bool is_new) {
     throw backends::ZoneNeeded(server, backends::kOutboxName);
 }
 
-// Converts the rows and updates the note in one transaction, so that the note always matches the rows. Returns false,
-// with nothing changed, if another process has changed the note first.
-bool move_tables(Connection& connection, const std::string& noted, const backends::TimeZone& to) {
-  Statements statements(driver_of(connection.handle()));
+void convert_times(Statements& statements, const std::string& noted, const backends::TimeZone& to, Timestamp now) {
   const Zone from = zone_or_utc(noted);
   std::map<std::string, std::string> assignments;  // By table. MySQL applies them from left to right.
   for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
     std::string& list = assignments[time.table];
-    list += (list.empty() ? "" : ", ") + time_conversion_assignment(time, *from, to, connection.now());
+    list += (list.empty() ? "" : ", ") + time_conversion_assignment(time, *from, to, now);
   }
-  const bool has_marks = has_table(statements, "waybill_subscription_mark");
-  Transaction transaction(connection);
-  notes::kTimeZone.add(statements, "");  // The INSERT locks the note, even a new one.
-  if (noted_zone(statements) != noted) return false;
   for (const auto& [table, list] : assignments)
     statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
   // A "mark" records which subscriptions got an event, with a fingerprint that covers its create_time. The fingerprints
   // are removed, or subscriptions would take each converted event for a new one.
-  if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
+  if (has_table(statements, "waybill_subscription_mark")) statements.get(sql::mysql::unsign_marks).add("").run();
   notes::kTimeZone.write(statements, to.name());
+}
+
+// One transaction converts the rows and updates the note, so that the note always matches the rows.
+bool move_tables(Connection& connection, const std::string& noted, const backends::TimeZone& to) {
+  Statements statements(driver_of(connection.handle()));
+  Transaction transaction(connection);
+  notes::kTimeZone.add(statements, "");  // The INSERT locks the note, even a new one.
+  if (noted_zone(statements) != noted) return false;
+  convert_times(statements, noted, to, connection.now());
   transaction.commit_or_throw_storage_error();
   return true;
 }
 
 // The defaults spell out daylight saving time for as many years as a short text allows. Each `init` renews them.
-std::string time_default_sql(const std::string& table, const std::string& column, const backends::TimeZone& zone,
-                             Timestamp now) {
-  const std::string seconds = std::to_string(zone.offset_at(now) / std::chrono::seconds{1});
-  const std::string text = zone.is_utc() ? "(UTC_TIMESTAMP(6))"
-                           : has_no_future_offset_changes(zone, now)
-                               ? "(UTC_TIMESTAMP(6) + INTERVAL " + seconds + " SECOND)"
-                               : to_local_sql(zone, "UTC_TIMESTAMP(6)", now, now + std::chrono::years{25});
-  return backends::render_sql(sql::mysql::set_time_default,
-                              {{"table", table}, {"column", quoted_name(column)}, {"default", text}});
+std::string time_default_sql(const backends::TimeZone& zone, Timestamp now) {
+  if (zone.is_utc()) return "(UTC_TIMESTAMP(6))";
+  if (!has_no_future_offset_changes(zone, now))
+    return to_local_sql(zone, "UTC_TIMESTAMP(6)", now, now + std::chrono::years{25});
+  return "(UTC_TIMESTAMP(6) + INTERVAL " + std::to_string(zone.offset_at(now) / std::chrono::seconds{1}) + " SECOND)";
+}
+
+std::vector<std::string> time_default_changes(Statements& statements, const backends::TimeZone& zone, Timestamp now,
+                                              bool renews) {
+  std::vector<std::string> changes;
+  const bool is_fixed = has_no_future_offset_changes(zone, now);
+  for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
+    if (time.default_text.empty()) continue;
+    // A default that spells out daylight saving time has a call of ELT(); see to_local_sql().
+    const bool was_fixed = time.default_text.find("elt(") == std::string::npos;
+    if (is_fixed == was_fixed && (is_fixed || !renews) &&
+        utc_offset_of_default(statements, time) == zone.offset_at(now))
+      continue;
+    changes.push_back(backends::render_sql(
+        sql::mysql::set_time_default,
+        {{"table", time.table}, {"column", quoted_name(time.column)}, {"default", time_default_sql(zone, now)}}));
+  }
+  return changes;
 }
 
 void set_time_defaults(Connection& connection, Timestamp now) {
   Statements& statements = connection.statements();
   const Zone zone = statements.driver().event_tables_zone ? statements.driver().event_tables_zone : zone_or_utc("");
-  const bool is_fixed = has_no_future_offset_changes(*zone, now);
-  for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
-    if (time.default_text.empty()) continue;
-    // A default that spells out daylight saving time has a call of ELT(); see to_local_sql().
-    const bool was_fixed = time.default_text.find("elt(") == std::string::npos;
-    if (is_fixed && was_fixed && utc_offset_of_default(statements, time) == zone->offset_at(now)) continue;
-    // Writers queue up behind an ALTER that waits for somebody's transaction.
-    connection.execute("SET @waybill_table_wait = @@lock_wait_timeout, lock_wait_timeout = 2");
-    connection.change_schema(time_default_sql(time.table, time.column, *zone, now));
-    connection.execute("SET lock_wait_timeout = @waybill_table_wait");
+  for (const std::string& change : time_default_changes(statements, *zone, now, true)) {
+    connection.execute(kShortenTableWait);
+    connection.change_schema(change);
+    connection.execute(kRestoreTableWait);
   }
 }
 

@@ -102,7 +102,7 @@ void replace_append_function(Statements& statements) {
 void update_default_attempts(backends::InitRun& run) {
   run.update_default_attempts(shape_rules(), [&](const std::string& table) {
     if (table == backends::kOutboxName) replace_append_function(run.statements());
-    run.statements().driver().execute("SET LOCAL lock_timeout = '1s'; ALTER TABLE " + table +
+    run.statements().driver().execute("SET LOCAL lock_timeout = '1s';\nALTER TABLE " + table +
                                           " ALTER COLUMN max_retry_count SET DEFAULT " +
                                           std::to_string(kDefaultAttempts),
                                       "change a default of " + table);
@@ -117,7 +117,7 @@ void update_append_function(backends::InitRun& run) {
   // it.
   if (const Query row(statements.get(sql::postgres::check_function)); row->next() && row->integer(0) != 0) {
     advice = std::string(row->text(1)) + "; " + std::string(row->text(2));
-    may_renew = row->integer(3) != 0;
+    may_renew = row->integer(3) != 0 || statements.driver().is_script;  // Another role runs a script.
   }
   if (may_renew) {
     run.change("replace", "function waybill_append", [&] { replace_append_function(statements); });
@@ -151,6 +151,30 @@ void bring_up_to_date(backends::InitRun& run, Connection& connection, const Post
          repair_table(statements, drift);
        }});
   update_append_function(run);
+}
+
+/// Returns what `init` would run on a database that has a table of events.
+std::string recorded_script(Connection& connection, const PostgresOptions& options) {
+  Statements& real = connection.statements();
+  const Timestamp now = connection.now();
+  backends::InitScript script(real);
+  const backends::OptionRules asked = backends::server_option_rules(options);
+  backends::InitRun run(real, options.log, asked.first_rules({}, now), script);
+  bring_up_to_date(run, connection, options);
+  const std::string rules = run.add_delivery_tables(
+      options.table, [&](const std::string& text) { return missing_parts_of_script(run.statements(), text); },
+      [](const auto& work) { work(); });
+  update_default_attempts(run);
+  script.set_note(rules, asked.note_after_init(script.note(rules), {}, false, now));
+  std::string text = script.schema_changes() + script.writes();
+  if (schema_version(real) != sql::postgres::kSchema.size()) text += insert_schema_versions_sql() + "\n";
+  if (text.empty()) return text;
+  text = "SET LOCAL lock_timeout = '5s';\n" + text;  // Writers wait behind DDL that waits.
+  // The role that runs the script may have another first schema than the store's.
+  text = (options.schema.empty() ? std::string(sql::postgres::create_beside_store)
+                                 : "SET search_path = " + dialect().quoted(options.schema)) +
+         ";\n" + text;
+  return backends::spaced_out(text);
 }
 
 void lock_schema(Statements& statements) {
@@ -222,6 +246,19 @@ std::string postgres_schema_sql(const PostgresOptions& options) {
                                postgres::insert_schema_versions_sql() + "\n") +
           delivery;
   return backends::spaced_out(text);
+}
+
+std::string postgres_schema_sql_for_database(const PostgresOptions& options) {
+  const PostgresOptions reading = remote::in_mode(options, OpenMode::read_only);
+  std::optional<postgres::Connection> connection;
+  try {
+    connection.emplace(reading);
+  } catch (const StorageError& error) {
+    if (options.log) options.log(LogLevel::warning, error.what() + std::string(". So the text is for a new store"));
+    return postgres_schema_sql(options);
+  }
+  return backends::has_event_tables(connection->statements()) ? postgres::recorded_script(*connection, reading)
+                                                              : postgres_schema_sql(options);
 }
 
 std::vector<std::string> postgres_init_plan(const PostgresOptions& options) {

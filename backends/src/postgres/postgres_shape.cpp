@@ -195,7 +195,10 @@ void repair_table(Statements& statements, const backends::TableDrift& drift) {
                                  .value_or(key.expected.name);
     run(replaced_everywhere(key.expected.definition, "IF NOT EXISTS " + key.expected.name, name));
   }
-  if (last_id != 0) (void)first_integer(statements.get(sql::postgres::raise_ids).add(table, last_id));
+  if (last_id == 0) return;
+  const std::string id = std::to_string(last_id);
+  run("SELECT setval(name, " + id + ") FROM pg_get_serial_sequence('" + table +
+      "', 'id') AS name\nWHERE COALESCE(pg_sequence_last_value(name), 0) < " + id);
 }
 
 void require_readable_columns(Statements& statements) {

@@ -12,6 +12,7 @@
 #include "common/own_table.hpp"
 #include "common/raw_value.hpp"
 #include "sqlite/schema/sqlite_own_tables.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_operations.hpp"
@@ -48,22 +49,6 @@ void sql_partition(sqlite3_context* call, int /*count*/, sqlite3_value** values)
   const auto* text = static_cast<const char*>(static_cast<const void*>(sqlite3_value_text(values[0])));
   const std::string_view aggregate_id{text, static_cast<std::size_t>(sqlite3_value_bytes(values[0]))};
   sqlite3_result_int64(call, Partitions::hash_of(aggregate_id) % Partitions::kCount);
-}
-
-/// Registers these functions. Only Waybill's statements call them, and the file never names them, so other programs can
-/// use it without them. The first two exist because SQLite accepts any bytes as text.
-/// - waybill_is_utf8(x) is 1 if the bytes are valid UTF-8, and else 0.
-/// - waybill_text(x) is the bytes as a text, or NULL if text_of_bytes() finds none in them.
-/// - waybill_hash(x) is a hash of the bytes.
-/// - waybill_partition(x) is the partition of an aggregate id.
-void register_sql_functions(sqlite3* db) {
-  for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8},
-                                       {"waybill_text", &sql_text},
-                                       {"waybill_hash", &sql_hash},
-                                       {"waybill_partition", &sql_partition}})
-    if (sqlite3_create_function(db, name, 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, nullptr, function, nullptr, nullptr) !=
-        SQLITE_OK)
-      throw_last_error(db, "open");
 }
 
 /// Salvage is about the whole file, so `file` must be the statements of no adopted table.
@@ -192,6 +177,22 @@ void enforce_foreign_keys(Connection& connection, const std::string& table) {
 }
 
 }  // namespace
+
+// Registers these functions. Only Waybill's statements call them, and the file never names them, so other programs can
+// use it without them. The first two exist because SQLite accepts any bytes as text.
+// - waybill_is_utf8(x) is 1 if the bytes are valid UTF-8, and else 0.
+// - waybill_text(x) is the bytes as a text, or NULL if text_of_bytes() finds none in them.
+// - waybill_hash(x) is a hash of the bytes.
+// - waybill_partition(x) is the partition of an aggregate id.
+void register_sql_functions(sqlite3* db) {
+  for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8},
+                                       {"waybill_text", &sql_text},
+                                       {"waybill_hash", &sql_hash},
+                                       {"waybill_partition", &sql_partition}})
+    if (sqlite3_create_function(db, name, 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, nullptr, function, nullptr, nullptr) !=
+        SQLITE_OK)
+      throw_last_error(db, "open");
+}
 
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
   register_sql_functions(connection.handle());

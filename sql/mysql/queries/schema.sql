@@ -27,9 +27,11 @@ WHERE table_schema = DATABASE() AND table_name = ?
 
 -- name: table_columns
 -- ? table: name, type, collation or NULL, longest text in characters, may be NULL, no place in the primary key (its
--- index says that), is AUTO_INCREMENT, is set at each UPDATE, the type for a definition, is generated.
+-- index says that), is AUTO_INCREMENT, is set at each UPDATE, the type for a definition, is generated. The invisible
+-- insert_time that release 0.6.0 added counts as generated, so that the archive does not ask for it.
 SELECT column_name, column_type, collation_name, COALESCE(character_maximum_length, 0), is_nullable = 'YES', 0,
-       extra LIKE '%auto_increment%', extra LIKE '%on update%', column_type, extra LIKE '% GENERATED%'
+       extra LIKE '%auto_increment%', extra LIKE '%on update%', column_type,
+       extra LIKE '% GENERATED%' OR (column_name = 'insert_time' AND extra LIKE '%INVISIBLE%')
 FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ?
 ORDER BY ordinal_position
 

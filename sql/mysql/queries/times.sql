@@ -25,7 +25,7 @@ SELECT MAX(sample) FROM (SELECT {column} AS sample FROM {source} LIMIT 100) AS f
 -- The times of waybill's tables of events, as far as this user sees them. Each comes before those by which
 -- mysql_times.cpp judges it.
 SELECT table_name, column_name, LOWER(COALESCE(column_default, '')) FROM information_schema.columns
-WHERE table_schema = DATABASE() AND data_type = 'datetime' AND column_name <> 'insert_time'
+WHERE table_schema = DATABASE() AND data_type = 'datetime'
   AND table_name IN ('biz_outbox_event', 'biz_outbox_event_archive', 'biz_message_event', 'biz_message_event_archive')
 ORDER BY table_name, column_name IN ('last_publish_time', 'last_handle_time'), column_name = 'create_time'
 

@@ -1,6 +1,5 @@
 -- Columns, defaults and names of the seed's biz_outbox_event; times are UTC with microseconds. Keys compare byte by
 -- byte ({exact}): 'A' is not 'a', and 'a' is not 'a '. The server gives ids where the writer gives none, as waybill.
--- No writer sets insert_time, and `SELECT *` leaves it out. It shows when a writer's own ids reverse an aggregate.
 CREATE TABLE IF NOT EXISTS biz_outbox_event (
     id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
     event_no VARCHAR(64) COLLATE {exact} NOT NULL,
@@ -29,7 +28,6 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     deleted TINYINT NOT NULL DEFAULT 0,
     create_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)),
     update_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)) ON UPDATE CURRENT_TIMESTAMP(6),
-    insert_time DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6) INVISIBLE,
     PRIMARY KEY (id),
     UNIQUE KEY uk_event_no (event_no),
     KEY idx_status_retry_time (publish_status, next_retry_time{claim_key}),

@@ -124,11 +124,6 @@ FROM pg_index JOIN pg_class ON pg_class.oid = indexrelid WHERE indrelid = to_reg
 SELECT CASE WHEN has_sequence_privilege(name, 'SELECT, USAGE') THEN pg_sequence_last_value(name) END
 FROM pg_get_serial_sequence($schema || ?, 'id') AS name
 
--- name: raise_ids
--- $1 table, $2 an id. The next one will be above it.
-SELECT setval(name, $2) FROM pg_get_serial_sequence($schema || $1, 'id') AS name
-WHERE COALESCE(pg_sequence_last_value(name), 0) < $2
-
 -- name: null_rows
 SELECT /* report */ COUNT(*), MIN(event_no::text) FROM {table} WHERE {column} IS NULL
 

@@ -37,10 +37,10 @@ changes nothing. With [[store]]s in --config it initializes every store, or only
   --indexes lean   what delivery needs (the default)
   --indexes full   also indexes for searching big tables; slows every write
 
---print-sql puts an empty line after each statement; run them with the database's client or a migration tool. MySQL and
-MariaDB name their collations differently, so the server is asked which it is, unless you give --dialect. If the server
-does not answer, or with --dialect any, the SQL has both collations in version comments; Liquibase then needs
-stripComments:false.
+--print-sql prints what init would run: the tables of a new store, the upgrade of an older one, and nothing for one that
+is up to date. An empty line follows each statement; run them with the database's client or a migration tool. With
+--dialect, or if no server answers, it prints the tables of a new store. MySQL and MariaDB name their collations
+differently; unless the kind is known, the SQL has both in version comments, and Liquibase needs stripComments:false.
 
 Examples:
   waybill init --store sqlite:events.db
@@ -75,30 +75,52 @@ bool is_mysql_url(const Url& url) { return url.scheme == "mysql" || url.scheme =
 std::string mysql_schema_for_dialect(const MysqlOptions& options, const std::string& dialect) {
   if (dialect == "any") return mysql_schema_sql(options);
   const MysqlServerKind kind = dialect == "mariadb" ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
+  if (!dialect.empty()) return mysql_schema_sql(options, kind);
   try {
-    if (dialect.empty()) return mysql_schema_sql_for_database(options);
+    (void)mysql_server_kind(options);
   } catch (const StorageError& error) {
     const std::string text = mysql_schema_sql(options);
-    options.log(LogLevel::info, std::string(error.what()) +
-                                    ". So the text names the collations of both servers in comments; for a " +
-                                    "tool that strips comments, use --dialect mysql or --dialect mariadb");
+    options.log(LogLevel::warning,
+                std::string(error.what()) +
+                    ". So the text is for a new store, and names the collations of both servers in " +
+                    "comments; for a tool that strips comments, use --dialect mysql or --dialect mariadb");
     return text;
   }
-  return mysql_schema_sql(options, kind);
+  return mysql_schema_sql_for_database(options);
 }
 #endif
 
+/// Returns the statements that give a store its origin, which has no character that needs an escape. `table` is the
+/// one that the store's options choose.
+[[maybe_unused]] std::string origin_sql(const std::string& origin, const std::optional<TableModel>& table) {
+  if (origin.empty()) return {};
+  if (table) throw ConfigError("--print-sql can't set the --origin of an existing table; run `waybill init` for that");
+  const std::string name = "'" + std::string(notes::kOrigin) + "'";
+  return "\nDELETE FROM waybill_note WHERE name = " + name + ";\n\nINSERT INTO waybill_note (name, value)\nVALUES (" +
+         name + ", '" + origin + "');\n";
+}
+
 std::string schema_text(const Url& url, [[maybe_unused]] const InitOptions& options, const Session& session) {
+  [[maybe_unused]] const OpenContext context = session.open_context(OpenMode::read_only);
 #ifdef WAYBILL_WITH_SQLITE
-  if (url.scheme == "sqlite") return sqlite_schema_sql(sqlite_options(url, session.open_context(OpenMode::read_only)));
+  if (url.scheme == "sqlite") {
+    const SqliteOptions store = sqlite_options(url, context);
+    return (options.dialect.empty() ? sqlite_schema_sql_for_database(store) : sqlite_schema_sql(store)) +
+           origin_sql(options.origin, store.table);
+  }
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-  if (is_mysql_url(url))
-    return mysql_schema_for_dialect(mysql_options(url, session.open_context(OpenMode::read_only)), options.dialect);
+  if (is_mysql_url(url)) {
+    const MysqlOptions store = mysql_options(url, context);
+    return mysql_schema_for_dialect(store, options.dialect) + origin_sql(options.origin, store.table);
+  }
 #endif
 #ifdef WAYBILL_WITH_POSTGRES
-  if (url.scheme == "postgres" || url.scheme == "postgresql")
-    return postgres_schema_sql(postgres_options(url, session.open_context(OpenMode::read_only)));
+  if (url.scheme == "postgres" || url.scheme == "postgresql") {
+    const PostgresOptions store = postgres_options(url, context);
+    return (options.dialect.empty() ? postgres_schema_sql_for_database(store) : postgres_schema_sql(store)) +
+           origin_sql(options.origin, store.table);
+  }
 #endif
   throw ConfigError("the store " + redacted_with_unknown(url, {}) + " has no tables to print");
 }
@@ -156,7 +178,10 @@ int run(const InitOptions& options, const Session& session) {
   if (!options.origin.empty() && !is_origin(options.origin))
     throw ConfigError("--origin must be 1 to 64 letters, digits and -._:/@");
   if (options.print_sql) {
-    print(schema_text(url, options, session));
+    const std::string text = schema_text(url, options, session);
+    print(text);
+    if (text.empty())
+      session.tell("init: " + session.store_name() + " is up to date; with --dialect any, the SQL is for a new store");
     return kDone;
   }
   if (options.dry_run) {
@@ -200,9 +225,11 @@ Action define_init(CLI::App& app, Session& session) {
   app.add_option("--origin", options->origin,
                  "this store's id, sent with its events so that a receiver can tell senders apart; default: random")
       ->type_name("NAME");
-  app.add_flag("--print-sql", options->print_sql, "only print the statements for a new store; nothing is changed");
+  app.add_flag("--print-sql", options->print_sql,
+               "only print the statements that create or upgrade the store; nothing is changed");
   add_choice(app, "--dialect", options->dialect, "KIND", "mysql|mariadb|any",
-             "with --print-sql: mysql, mariadb or any (SQL for both); default: the server is asked");
+             "with --print-sql: SQL for a new store on mysql, mariadb or any server of the URL's kind; default: the "
+             "store is asked");
   app.add_flag("--dry-run", options->dry_run, "only say what would be changed");
   app.footer(kInitExamples);
   return [options, &session] { return init_each_store(*options, session); };

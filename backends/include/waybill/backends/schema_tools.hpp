@@ -18,16 +18,21 @@ struct SqliteOptions;
 [[nodiscard]] std::vector<std::string> mysql_init_plan(const MysqlOptions& options);
 [[nodiscard]] std::vector<std::string> postgres_init_plan(const PostgresOptions& options);
 
-/// Returns the whole schema as SQL. The server is only asked about a table of the user's.
+/// Returns the SQL that leaves the database as opening it with OpenMode::create would: the whole schema of a new store,
+/// the upgrade of an older one, and nothing for one that is up to date. It changes nothing. If the server does not let
+/// it in, it logs a warning and returns the schema of a new store. MySQL's server must at least tell its kind. Throws
+/// the errors that opening would throw.
+[[nodiscard]] std::string sqlite_schema_sql_for_database(const SqliteOptions& options);
+[[nodiscard]] std::string mysql_schema_sql_for_database(const MysqlOptions& options);
+[[nodiscard]] std::string postgres_schema_sql_for_database(const PostgresOptions& options);
+
+/// Returns the whole schema of a new store as SQL. The server is only asked about a table of the user's.
 [[nodiscard]] std::string postgres_schema_sql(const PostgresOptions& options);
 
 enum class MysqlServerKind { mysql, mariadb };
 
 /// Asks the server which kind it is. The database need not exist yet. Throws StorageError `unavailable` or `denied`.
 [[nodiscard]] MysqlServerKind mysql_server_kind(const MysqlOptions& options);
-/// Asks the server for its kind, and for tables of events that the application has made, which the text then leaves as
-/// they are. Throws StorageError.
-[[nodiscard]] std::string mysql_schema_sql_for_database(const MysqlOptions& options);
 /// Returns the schema for one kind of server, without comments. The overload without `kind` runs on both kinds, but
 /// names their collations in executable comments, which migration tools strip.
 [[nodiscard]] std::string mysql_schema_sql(const MysqlOptions& options, MysqlServerKind kind);

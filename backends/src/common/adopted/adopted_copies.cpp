@@ -8,6 +8,7 @@
 
 #include "common/adopted/adopted_copies.hpp"
 
+#include "common/adopted/adopted_order.hpp"
 #include "common/adopted/adopted_table.hpp"
 #include "common/upkeep/referenced_rows.hpp"
 
@@ -47,7 +48,12 @@ void RowCopies::build_sql_fragments() {
     if (const Column* original = original_facts_.column(copy.name))
       copy.is_copy_of_integer_column = holds_integers(*original);
   std::vector<std::string> order = key_;
-  if (!model_.order.empty()) order.insert(order.begin(), model_.order);
+  // The trigger copies rows as they are written. For those that it has not seen, a key that the writers give says less
+  // about the order than their time does.
+  if (!model_.order.empty())
+    order.insert(order.begin(), model_.order);
+  else if (model_.columns.contains("create_time") && !are_keys_generated(statements_, original_facts_, key_))
+    order.insert(order.begin(), model_.columns.at("create_time"));
   std::vector<std::string> values;
   std::vector<std::string> links;
   std::vector<std::string> back_links;

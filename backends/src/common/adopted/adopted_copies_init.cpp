@@ -230,7 +230,7 @@ bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
     if (is_missing || columns_changed || !ours->is_up_to_date)
       execute(render("create_copy_function"), is_missing ? "create a trigger" : "renew the function of a trigger");
     if (is_missing) {
-      const std::string explained = render("copy_new_row_explained");
+      const std::string explained = statements_.driver().is_script ? "" : render("copy_new_row_explained");
       execute(render("drop_stray_trigger"), "create a trigger");
       execute(render("create_copy_trigger",
                      explained.empty() ? PlaceholderValues{} : PlaceholderValues{{"copying", explained}}),

@@ -54,7 +54,13 @@ std::string KeyReuseDetector::SavedKeyState::text() const {
 }
 
 void KeyReuseDetector::write_initial_state(Statements& statements, const AdoptedTable& table) {
-  if (table.is_numbered_by_key()) key_state_entry(table.model()).add(statements, SavedKeyState::of(table).text());
+  if (!table.is_numbered_by_key()) return;
+  const auto [name, text] = initial_state(table);
+  statements.add_note(name, text);
+}
+
+std::pair<std::string, std::string> KeyReuseDetector::initial_state(const AdoptedTable& table) {
+  return {key_state_entry(table.model()).name, SavedKeyState::of(table).text()};
 }
 
 // Any key above the highest restored one may have been used since the backup, so in each table that has a note, all

@@ -29,6 +29,8 @@ class KeyReuseDetector {
   [[nodiscard]] static std::string key_ranges_entry_name(const TableModel& model);
   /// Writes the first note during `init`, so that a restore finds the table even if no relay ran before the backup.
   static void write_initial_state(Statements& statements, const AdoptedTable& table);
+  /// Returns the name and the text of that note. The table must be numbered by its key.
+  [[nodiscard]] static std::pair<std::string, std::string> initial_state(const AdoptedTable& table);
   /// Implements renumber_keys_after_restore().
   static void after_restore(Statements& statements, Timestamp now);
 

@@ -8,8 +8,10 @@
 #include "common/adopted/adopted_delivery_key.hpp"
 #include "common/adopted/adopted_filters.hpp"
 #include "common/adopted/adopted_key_reuse.hpp"
+#include "common/adopted/adopted_order.hpp"
 #include "common/adopted/adopted_store.hpp"
 #include "common/backups.hpp"
+#include "common/schema/init_script.hpp"
 #include "common/schema/schema.hpp"
 #include "common/times/zone_question.hpp"
 #include "waybill/detail/notes.hpp"
@@ -256,19 +258,28 @@ std::vector<std::string> tables_of_mapping(Statements& statements, const TableMo
 // Creates the delivery table of the job queue, and then that of the `chosen` table. `missing_of` returns what the
 // database lacks of a script, and `at_once` runs the work for one table, in one transaction if the dialect wants that.
 // If `excuses_jobs` returns true, a failure for the job queue is not logged.
-void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen,
-                            const FirstRules& first_rules, const LogSink& log, const FindMissingObjects& missing_of,
-                            const std::function<void(const std::function<void()>&)>& at_once,
-                            const std::function<bool()>& excuses_jobs) {
+std::string create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen,
+                                   const FirstRules& first_rules, const LogSink& log,
+                                   const FindMissingObjects& missing_of,
+                                   const std::function<void(const std::function<void()>&)>& at_once,
+                                   const std::function<bool()>& excuses_jobs) {
+  std::string rules_note;
+  bool has_functions = false;  // A script does not see those that it has created.
+  const auto create_functions = [&] {
+    const std::string_view functions = statements.driver().text(kFunctionsScriptName);
+    if (functions.empty() || std::exchange(has_functions, true)) return;
+    if (first_integer(statements.named("adopted_has_functions")) != 1)
+      statements.driver().execute(std::string(functions), "create the functions that read existing tables");
+  };
   const auto create = [&](const TableModel& given) {
     at_once([&] {
       const DeliveryTablesPlan plan(statements, given);
       const auto served = recorded_source_table(statements, plan.model);
       if (served) require_own_delivery_table(plan.model, served);
       if (!served) plan.times().require_zone(statements, plan.filter_location.metadata_scope);
-      const std::string_view functions = statements.driver().text(kFunctionsScriptName);
-      if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
-        statements.driver().execute(std::string(functions), "create the functions that read existing tables");
+      create_functions();
+      if (!served && plan.table) require_order_of_waiting_rows(statements, *plan.table);
+      rules_note = plan.rules_note_name(statements.driver());
       const bool gets_rules = !served && !is_message_table(plan.model) && !first_rules.of_users_table.empty() &&
                               plan.is_without_history(statements);
       make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
@@ -291,13 +302,24 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
     // A user's own table of that name must not prevent the outbox from being created.
     if (error.code() != ErrorCode::schema) throw;
     const bool is_excused = excuses_jobs && excuses_jobs();
+    if (is_excused && statements.driver().is_script) {
+      const TableModel& jobs = *known_table(kJobsName);
+      create_functions();
+      make_parts(statements, missing_of(AdoptedTable::render_delivery(statements.text("create_delivery_table"), jobs)),
+                 {});
+      source_table_entry(statements.driver(), jobs.delivery_table).write(statements, jobs.table);
+      rules_note = note_name_for(statements.driver(), kJobsName, notes::kRules);
+      if (chosen == jobs) return rules_note;
+    }
     if (log && !is_excused) log(LogLevel::warning, std::string("`waybill work` is not possible here: ") + error.what());
   }
-  if (chosen) create(*chosen);
+  if (!chosen) return std::string(notes::kRules);
+  create(*chosen);
+  return rules_note;
 }
 
-// Returns the same as a script, for `init --print-sql`. `if_there` ends each INSERT of a note, and says what happens if
-// the note exists.
+// Returns the same as a script for a new store, which needs no server unless a table is chosen. `if_there` ends each
+// INSERT of a note, and says what happens if the note exists.
 std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
                                 const std::optional<TableModel>& chosen, const FirstRules& first_rules,
                                 const std::function<Statements&()>& connect,
@@ -319,6 +341,7 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
                                   any_init, {table + "_archive", table}) +
                    first_note_sql(*driver.dialect, note_name_for(driver, table, notes::kFormerAttempts),
                                   former_attempts_note({}), any_init, {table});
+  first_notes += first_note_sql(*driver.dialect, std::string(notes::kMaker), "waybill", any_init, {kJobsName});
   std::string text(driver.text(kFunctionsScriptName));
   text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
           "\n\n" + served(message);
@@ -330,6 +353,16 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
     plan.times().require_zone(statements, plan.filter_location.metadata_scope);
   first_notes += first_note_sql(*driver.dialect, plan.rules_note_name(driver), first_rules.of_users_table,
                                 source_table_entry(driver, plan.model.delivery_table).name, {plan.failed_rows()});
+  if (!first_rules.of_users_table_with_failures.empty() && !plan.failed_rows().empty())
+    first_notes +=
+        first_note_sql(*driver.dialect, plan.rules_note_name(driver), first_rules.of_users_table_with_failures,
+                       source_table_entry(driver, plan.model.delivery_table).name, {});
+  if (plan.table && !has_table(statements, plan.model.delivery_table))
+    require_order_of_waiting_rows(statements, *plan.table);
+  if (plan.table && plan.table->is_numbered_by_key()) {
+    const auto [name, state] = KeyReuseDetector::initial_state(*plan.table);
+    first_notes += first_note_sql(*driver.dialect, name, state, name, {});
+  }
   text += plan.script + "\n\n";
   if (plan.copies)
     for (const std::string& statement : plan.copies->creation_script()) text += statement + ";\n\n";

@@ -13,6 +13,7 @@
 #include <limits>
 
 #include "common/adopted/adopted_columns.hpp"
+#include "common/adopted/adopted_order.hpp"
 #include "common/claim/repetitions.hpp"
 #include "common/event_row.hpp"
 #include "common/findings.hpp"
@@ -191,8 +192,11 @@ std::optional<std::string> AdoptedStore::find_unknown_status() {
 }
 
 std::vector<Finding> AdoptedStore::table_findings() {
-  if (table_.facts().partial_indexes.empty()) return table_.findings({});
-  return table_.findings(list_of(texts_of(named_statement("adopted_search_plan"))));
+  const bool needs_plan = !table_.facts().partial_indexes.empty();
+  std::vector<Finding> findings =
+      table_.findings(needs_plan ? list_of(texts_of(named_statement("adopted_search_plan"))) : "");
+  if (auto keys = writers_keys_finding(rows_, table_)) findings.push_back(std::move(*keys));
+  return findings;
 }
 
 std::vector<std::string> AdoptedStore::mapping_warnings() {
@@ -254,6 +258,7 @@ std::vector<Finding> AdoptedStore::writer_findings() {
   std::vector<Finding> findings = filter_findings_;
   if (copies_) findings.push_back(copies_->health_finding(kRowsValidatedAtStart));
   if (has_undiscoverable_rows(rows_, table_)) findings.push_back(undeliverable_rows_finding(kRowsValidatedAtStart));
+  if (auto reversed = reversed_keys_finding(rows_, table_)) findings.push_back(std::move(*reversed));
   std::erase_if(findings, [](const Finding& one) { return one.level == Finding::Level::ok; });
   return findings;
 }

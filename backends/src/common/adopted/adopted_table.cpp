@@ -108,6 +108,13 @@ bool AdoptedTable::writes_back_claims() const {
 
 bool AdoptedTable::has_archive() const { return has_waybill_time_format(*dialect_, model_, facts_); }
 
+std::string AdoptedTable::highest_rows_sql(std::string_view condition) const {
+  return "SELECT " + key_text_sql() + ", " + source_field_sql("create_time") + ", " +
+         source_field_sql("aggregate_type") + ", " + source_field_sql("aggregate_id") +
+         render(" FROM {source} AS t WHERE " + std::string(condition)) + " ORDER BY " + column_value_sql(first_key()) +
+         " DESC LIMIT 1000";
+}
+
 bool AdoptedTable::has_unique_event_no() const {
   if (!maps_field("event_no")) return false;
   const Values number{model_.columns.at("event_no")};

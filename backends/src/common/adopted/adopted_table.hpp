@@ -59,6 +59,11 @@ class AdoptedTable {
   [[nodiscard]] bool maps_field(std::string_view column) const {
     return model_.columns.count(std::string(column)) != 0;
   }
+  /// Returns whether the field comes from a column, or from a part of one.
+  [[nodiscard]] bool reads_field(std::string_view name) const { return source_column_of(name) != nullptr; }
+  /// Returns a query for the key as text, create_time, aggregate_type and aggregate_id of the 1,000 rows with the
+  /// highest keys that meet the condition, the highest first. It needs key_is_id().
+  [[nodiscard]] std::string highest_rows_sql(std::string_view condition) const;
   /// Returns whether the event number has a unique column, without which append() could not detect a duplicate.
   [[nodiscard]] bool has_unique_event_no() const;
   /// Returns whether the table has an archive and daily counts. Only biz_message_event has them, and in SQLite only if

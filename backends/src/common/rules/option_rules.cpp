@@ -79,21 +79,37 @@ StoreRules OptionRules::rules_after_opening(StoreRules rules, const StoreTraits&
   return rules;
 }
 
+StoreTraits OptionRules::traits_of(const std::optional<TableModel>& table, const std::string& file) const {
+  return {.file = file,
+          .spares_flash = url_values_.contains("profile") && url_values_.at("profile") == "device",
+          .has_existing_table = table.has_value(),
+          .has_own_attempt_limit = table && has_own_attempt_limit(*table)};
+}
+
+std::string OptionRules::note_after_init(const std::optional<std::string>& note, const std::string& file,
+                                         bool has_applications_outbox, Timestamp now) const {
+  OptionRules init = *this;
+  init.is_init_ = true;
+  StoreTraits traits = traits_of(table_, file);
+  if (!preset_.empty() && has_applications_outbox) traits.has_existing_table = true;
+  const StoreRules stored = StoreRules::from_note(note.value_or(""));
+  const StoreRules rules = init.rules_after_opening(stored, traits, now);
+  return rules == stored ? "" : rules.to_note();
+}
+
 // Each table gets the preset. The URL's other options are about the table that it names.
 FirstRules OptionRules::first_rules(const std::string& file, Timestamp now) const {
   const std::string preset = preset_.empty() ? "production" : preset_;
   const auto of = [&](const std::optional<TableModel>& table) {
-    const StoreTraits traits{.file = file,
-                             .spares_flash = url_values_.contains("profile") && url_values_.at("profile") == "device",
-                             .has_existing_table = table.has_value(),
-                             .has_own_attempt_limit = table && has_own_attempt_limit(*table)};
+    const StoreTraits traits = traits_of(table, file);
     RuleValues changes = table == table_ ? changes_by_init({}, true, traits) : RuleValues{};
     changes.emplace("preset", preset);
     StoreRules rules;
     rules.change(changes, {.origin = Rule::Origin::init, .since = now}, traits);
     return rules.to_note();
   };
-  return {preset, of(std::nullopt), of(*known_table(kJobsName)), table_ ? of(table_) : ""};
+  return {preset, of(std::nullopt), of(*known_table(kJobsName)), table_ ? of(table_) : "",
+          table_ ? note_after_init({}, file, false, now) : ""};
 }
 
 // Reads the rules, and stores the changes of an `init` with a compare-and-swap, which is repeated if another process

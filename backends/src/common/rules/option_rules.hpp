@@ -33,6 +33,10 @@ class OptionRules {
   [[nodiscard]] StoreRules rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const;
   /// Returns the rules for the tables that an `init` with these options creates. `file` is that of a SQLite store.
   [[nodiscard]] FirstRules first_rules(const std::string& file, Timestamp now) const;
+  /// Returns the note of the rules as an `init` with these options leaves it, or nothing if that changes no rule. It
+  /// serves scripts, which have no open store to ask for its traits.
+  [[nodiscard]] std::string note_after_init(const std::optional<std::string>& note, const std::string& file,
+                                            bool has_applications_outbox, Timestamp now) const;
   /// Returns the value to go by for each option.
   [[nodiscard]] RuleValues values_by(const StoreRules& rules) const { return resolve(rules, {}); }
   /// Logs where this opening asks for something other than the rules say.
@@ -40,6 +44,7 @@ class OptionRules {
 
  private:
   void collect_requested_options(const RuleValues& defaults, const std::vector<std::string>& named);
+  [[nodiscard]] StoreTraits traits_of(const std::optional<TableModel>& table, const std::string& file) const;
   [[nodiscard]] RuleValues requested_values_under(const StoreRules& rules) const;
   [[nodiscard]] RuleValues changes_by_init(const StoreRules& rules, bool has_preset, const StoreTraits& traits) const;
   [[nodiscard]] RuleValues resolve(const StoreRules& rules, const LogSink& log) const;

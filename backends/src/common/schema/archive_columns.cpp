@@ -17,23 +17,21 @@ using AddedColumns = std::vector<TableFacts::Column>;
 
 constexpr std::string_view kColumnHasValueSql = "SELECT 1 FROM biz_outbox_event WHERE id = ? AND {column} IS NOT NULL";
 
-/// Returns the table's columns that are not Waybill's. Generated ones are left out, since they have no values of their
-/// own.
+}  // namespace
+
 AddedColumns added_columns(Statements& statements, const std::string& table) {
   std::vector<std::string> known = split_comma_list(kEventColumns);
   if (const TableModel* model = known_table(table)) {
     known.clear();
     for (const auto& [field, column] : model->columns) known.push_back(column);
   }
-  known.insert(known.end(), {"archive_time", kInsertTimeColumn});
+  known.emplace_back("archive_time");
   AddedColumns added = read_columns(statements, table).columns;
   std::erase_if(added, [&](const auto& one) {
     return one.generated || std::count(known.begin(), known.end(), to_lower_ascii(one.name)) != 0;
   });
   return added;
 }
-
-}  // namespace
 
 AddedColumns columns_that_archive_lacks(Statements& statements, const std::string& table) {
   AddedColumns lacking = added_columns(statements, table);

@@ -5,6 +5,9 @@
 
 namespace waybill::backends {
 
+/// Returns the table's columns that are not Waybill's. Generated ones are left out, since they have no values of their
+/// own.
+[[nodiscard]] std::vector<TableFacts::Column> added_columns(Statements& statements, const std::string& table);
 /// Returns the added columns of biz_outbox_event or biz_message_event that its archive does not have.
 [[nodiscard]] std::vector<TableFacts::Column> columns_that_archive_lacks(Statements& statements,
                                                                          const std::string& table);

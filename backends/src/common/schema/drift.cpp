@@ -195,4 +195,13 @@ std::vector<TableDrift> drift_of(Statements& statements, const DriftCheckRules& 
   return drifts;
 }
 
+std::optional<TableDrift> drift_of_new_archive(Statements& statements, const DriftCheckRules& rules,
+                                               const TableDrift& events) {
+  const std::string name = events.actual.name + "_archive";
+  TableDrift drift = compare_table(statements, rules,
+                                   parse_table_shape(rules.migrations_sql, name, rules.has_backslash_escapes), &events);
+  std::erase_if(drift.columns, [](const ColumnDrift& one) { return one.repaired.type == one.actual->type; });
+  return drift.columns.empty() ? std::nullopt : std::optional(std::move(drift));
+}
+
 }  // namespace waybill::backends

@@ -12,8 +12,11 @@ namespace waybill::backends {
 
 inline constexpr const char* kOutboxName = "biz_outbox_event";
 inline constexpr const char* kJobsName = "biz_message_event";
-/// MySQL's outbox has this column only to show reversed ids. Its lack is no finding, but `init` adds it.
-inline constexpr const char* kInsertTimeColumn = "insert_time";
+
+/// An id that is this large has a time or random bits in it, and comes from a writer.
+inline constexpr std::uint64_t kMinWriterAssignedId = std::uint64_t{1} << 40U;
+/// A Snowflake id ends in a counter of 12 bits, so ids from different processes or milliseconds usually differ by more.
+inline constexpr std::uint64_t kMinSnowflakeIdGap = 4096;
 
 enum class TypeKind { integer, text, json, time, other };
 /// A server's type. `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
@@ -84,11 +87,16 @@ struct TableDrift {
 /// those of the application but its outbox. It reads rows only where a difference requires it.
 [[nodiscard]] std::vector<TableDrift> drift_of(Statements& statements, const DriftCheckRules& rules,
                                                const std::string& table);
+/// Returns how an archive that is yet to be created will be too narrow for its table, or nullopt if it will not.
+[[nodiscard]] std::optional<TableDrift> drift_of_new_archive(Statements& statements, const DriftCheckRules& rules,
+                                                             const TableDrift& events);
 
 [[nodiscard]] std::vector<Finding> drift_findings(Statements& statements, const DriftCheckRules& rules,
                                                   const std::string& table);
 /// Implements Table::writer_findings(): the drift of the statements' table, and mistakes seen in its newest rows.
 [[nodiscard]] std::vector<Finding> own_writer_findings(Statements& statements, const DriftCheckRules& rules);
+/// Returns whether the create_time `one` is certainly later than `other`.
+[[nodiscard]] bool is_written_after(Timestamp one, Timestamp other);
 /// Warns `doctor` if some writers assign their own ids, and others leave them to the database.
 [[nodiscard]] Finding mixed_ids_finding(Statements& statements);
 

@@ -39,8 +39,8 @@ Finding columns_finding(const TableDrift& table, std::string_view cause) {
   for (const auto& [problem, columns] : columns_by_problem) list.push_back(list_of(columns) + ": " + problem);
   std::string advice(kSchemaToolAdvice);
   if (!needs_manual_repair.empty())
-    advice +=
-        ". It can't repair " + list_of(needs_manual_repair) + ": do so by hand, as `waybill init --print-sql` shows";
+    advice += ". It can't repair " + list_of(needs_manual_repair) +
+              ": do so by hand, as `waybill init --print-sql --dialect any` shows";
   return {finding_level_of_drift(loses_or_delays_events), "columns",
           table.actual.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
@@ -147,17 +147,12 @@ void add_float_id_finding(Statements& statements, std::vector<Finding>& findings
   }
 }
 
-constexpr std::uint64_t kMinWriterAssignedId = std::uint64_t{1} << 40U;
-/// A Snowflake id ends in a counter of 12 bits, so ids from different processes or milliseconds usually differ by more.
-constexpr std::uint64_t kMinSnowflakeIdGap = 4096;
-
 struct RowWithWriterAssignedId {
   std::uint64_t id;
   Timestamp create_time;
   std::string aggregate;
   std::string source;
   std::string event_no;
-  std::optional<Timestamp> insert_time;
 };
 
 /// Returns the newest rows, the highest id first, as far as their ids are large enough to contain a time.
@@ -165,13 +160,11 @@ std::vector<RowWithWriterAssignedId> rows_with_writer_ids(Statements& statements
   std::vector<RowWithWriterAssignedId> rows;
   const auto highest = highest_event_id(statements, statements.texts().table);
   if (static_cast<std::uint64_t>(highest.value_or(0)) < kMinWriterAssignedId) return rows;
-  const bool has_insert_time = read_columns(statements, kOutboxName).column(kInsertTimeColumn) != nullptr;
-  const std::string what = std::string("id, create_time, aggregate_type, aggregate_id, event_source, event_no, ") +
-                           (has_insert_time ? kInsertTimeColumn : "NULL");
+  const std::string what = "id, create_time, aggregate_type, aggregate_id, event_source, event_no";
   const auto newest = statements.prepare(statements.text("newest_rows"), {{"what", what}});
   for (const Query row(*newest); row->next() && row->count(0) >= kMinWriterAssignedId;)
     rows.push_back({row->count(0), row->time(1), std::string(row->text(2)) + " " + std::string(row->text(3)),
-                    std::string(row->text(4)), std::string(row->text(5)), row->optional_time(6)});
+                    std::string(row->text(4)), std::string(row->text(5))});
   return rows;
 }
 
@@ -179,13 +172,8 @@ std::vector<RowWithWriterAssignedId> rows_with_writer_ids(Statements& statements
 /// because they are in different zones, or a writer has set them.
 bool is_reversed(const RowWithWriterAssignedId& one, const RowWithWriterAssignedId& next) {
   using namespace std::chrono_literals;
-  if (next.id - one.id < kMinSnowflakeIdGap) return false;
-  if (one.insert_time && next.insert_time && one.insert_time != next.insert_time)
-    return *next.insert_time < *one.insert_time && *one.insert_time - *next.insert_time < 10min;
-  // NOW() leaves the fraction out, so its time can't be compared with one that has it.
-  const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
-  return next.create_time < one.create_time && one.create_time - next.create_time < 1min &&
-         is_whole(one.create_time) == is_whole(next.create_time);
+  return next.id - one.id >= kMinSnowflakeIdGap && is_written_after(one.create_time, next.create_time) &&
+         one.create_time - next.create_time < 10min;
 }
 
 // Ids decide the order of delivery, so an event must not have a lower id than an earlier one of its aggregate. Only ids
@@ -210,6 +198,12 @@ void add_reversed_ids_finding(Statements& statements, std::vector<Finding>& find
 
 }  // namespace
 
+// NOW() leaves the fraction out, so such a time may stand for any moment of its second.
+bool is_written_after(Timestamp one, Timestamp other) {
+  const bool is_whole = other == std::chrono::floor<std::chrono::seconds>(other);
+  return is_whole ? one >= other + std::chrono::seconds{1} : one > other;
+}
+
 std::string duplicate_values_advice(const std::string& table, const KeyDrift& key) {
   if (key.duplicate_event_numbers.count == 0)
     return key.expected.name + " can't be created while " + table + " has partitions";
@@ -220,8 +214,7 @@ std::string duplicate_values_advice(const std::string& table, const KeyDrift& ke
 
 std::vector<Finding> drift_findings(Statements& statements, const DriftCheckRules& rules, const std::string& table) {
   std::vector<Finding> findings;
-  for (TableDrift& drift : drift_of(statements, rules, table)) {
-    std::erase_if(drift.columns, [](const ColumnDrift& one) { return one.repaired.name == kInsertTimeColumn; });
+  for (const TableDrift& drift : drift_of(statements, rules, table)) {
     add_null_row_findings(drift, findings);
     if (drift.is_application_owned) {
       add_delivery_obstacle_findings(drift, findings);

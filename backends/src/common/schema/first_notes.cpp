@@ -1,6 +1,7 @@
 #include "common/schema/first_notes.hpp"
 
 #include "common/dialect.hpp"
+#include "common/schema/init_script.hpp"
 #include "waybill/detail/text.hpp"
 
 namespace waybill::backends {
@@ -23,6 +24,14 @@ std::string former_attempts_note(std::optional<std::int64_t> highest_id) {
   return !highest_id ? std::string(kNoRows) : std::to_string(*highest_id < 0 ? INT64_MAX : *highest_id);
 }
 
+std::string former_attempts_note_sql(const std::string& name, const std::string& table) {
+  const std::string literal = enclosed(name, '\'');
+  return "INSERT INTO waybill_note (name, value)\nSELECT " + literal + ", COALESCE((SELECT CAST(id AS CHAR(20)) FROM " +
+         table + " AS t ORDER BY t.id DESC LIMIT 1), '" + std::string(kNoRows) +
+         "')\nFROM (SELECT 1 AS one) AS once\nWHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name = " + literal +
+         ")";
+}
+
 FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& model,
                                               const std::optional<std::string>& note) {
   if (note == kNoRows || (model && has_own_attempt_limit(*model))) return {};
@@ -34,11 +43,7 @@ FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& m
 std::string first_note_sql(const Dialect& dialect, const std::string& name, const std::string& value,
                            const std::string& unless_note, const std::vector<std::string>& unless_rows_in) {
   const auto literal = [](const std::string& text) { return enclosed(text, '\''); };
-  // The retry policy has a semicolon, and many programs split a script at each.
-  const std::string escaped = replaced_everywhere(value, ";", "<semicolon>");
-  const std::string text =
-      escaped == value ? literal(value)
-                       : "replace(" + literal(escaped) + ", '<semicolon>', " + dialect.text_from_hex("3B") + ")";
+  const std::string text = text_literal(dialect, value);
   std::string sql = "INSERT INTO waybill_note (name, value)\nSELECT " + literal(name) + ", " + text +
                     "\nFROM (SELECT 1 AS one) AS once\nWHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN (" +
                     literal(name) + ", " + literal(unless_note) + "))";

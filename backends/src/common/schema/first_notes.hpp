@@ -14,6 +14,7 @@ struct FirstRules {
   std::string of_outbox{};
   std::string of_jobs{};
   std::string of_users_table{};  ///< They are recorded with its first delivery table, unless it has failed rows.
+  std::string of_users_table_with_failures{};  ///< What such a table gets instead: only what the options ask for.
 
   /// `table` is kOutboxName or kJobsName.
   [[nodiscard]] const std::string& of(std::string_view table) const {
@@ -32,6 +33,8 @@ struct FirstRules {
 }
 /// Returns the text of notes::kFormerAttempts for a table with this highest id.
 [[nodiscard]] std::string former_attempts_note(std::optional<std::int64_t> highest_id);
+/// Returns an INSERT of that note, which finds the highest id when it runs: a script may run long after it was printed.
+[[nodiscard]] std::string former_attempts_note_sql(const std::string& name, const std::string& table);
 /// Interprets that note for a table, or for the outbox without a model. Without a note, it covers all rows.
 [[nodiscard]] FormerDefaultAttempts former_default_attempts(const std::optional<TableModel>& model,
                                                             const std::optional<std::string>& note);

@@ -4,6 +4,9 @@
 // A dry run takes the same path as a real one, through a Driver that runs only queries and adds a line to dry_run_plan_
 // for each statement that it is asked to execute. "Drift" is what differs between an existing table and its definition
 // in the migrations (drift.hpp).
+//
+// For `init --print-sql`, that Driver collects the statements in an InitScript instead. Such a run does not see what it
+// has created, so each step that would read a table of planned_tables_ goes by the table's definition.
 
 #include "common/schema/init_run.hpp"
 
@@ -20,10 +23,16 @@
 namespace waybill::backends {
 namespace {
 
-/// A statement that changes no row and finds none.
+/// A statement that changes no row and finds none. If it has a script, it adds itself to that when it is run.
 class NullStatement final : public Statement {
  public:
-  std::size_t run() override { return 0; }
+  NullStatement() = default;
+  NullStatement(std::string sql, InitScript* script) : sql_(std::move(sql)), script_(script) {}
+
+  std::size_t run() override {
+    if (script_ != nullptr) script_->add_write(sql_, std::exchange(values_, {}));
+    return 0;
+  }
   std::int64_t inserted_id() const override { return 0; }
   bool next() override { return false; }
   int columns() const override { return 0; }
@@ -35,19 +44,26 @@ class NullStatement final : public Statement {
  private:
   void put(std::nullptr_t) override {}
   void put(std::int64_t /*value*/) override {}
-  void put(std::string_view /*text*/) override {}
+  void put(std::string_view text) override { values_.emplace_back(text); }
   void put(Timestamp /*time*/) override {}
   void put_list(std::span<const std::int64_t> /*ids*/) override {}
   void put_list(std::span<const std::string_view> /*items*/) override {}
   void close_rows() noexcept override {}
+
+  std::string sql_;
+  InitScript* script_{nullptr};
+  std::vector<std::string> values_;  ///< The writes of `init` take only texts.
 };
 
 // Prepares a query for real, and turns any other statement into one that does nothing. A table that the dry run only
 // pretended to create reads as empty. But a query with LIMIT 0, which tests whether a table exists, still fails.
-std::unique_ptr<Statement> prepare_for_dry_run(const Driver& real, const std::string& sql) {
-  if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>();
+std::unique_ptr<Statement> prepare_for_dry_run(Statements& real, const std::string& sql, InitScript* script) {
+  if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>(sql, script);
+  // PostgreSQL reports a missing table only when the query runs.
+  if (sql.find(" waybill_note ") != std::string::npos && !sql.ends_with("LIMIT 0") && !has_table(real, "waybill_note"))
+    return std::make_unique<NullStatement>();
   try {
-    return real.prepare(sql);
+    return real.driver().prepare(sql);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema || sql.ends_with("LIMIT 0")) throw;
     return std::make_unique<NullStatement>();
@@ -72,13 +88,28 @@ std::string problems_of(const ColumnDrift& column) { return list_of(column.probl
 
 InitRun::InitRun(Statements& statements, LogSink log, FirstRules first_rules, std::vector<std::string>* plan)
     : real_statements_(statements), log_(std::move(log)), first_rules_(std::move(first_rules)), dry_run_plan_(plan) {
-  if (dry_run_plan_ == nullptr) return;
+  if (dry_run_plan_ != nullptr) begin_dry_run();
+}
+
+InitRun::InitRun(Statements& statements, LogSink log, FirstRules first_rules, InitScript& script)
+    : real_statements_(statements),
+      log_(std::move(log)),
+      first_rules_(std::move(first_rules)),
+      dry_run_plan_(&unused_plan_),
+      script_(&script) {
+  begin_dry_run();
+}
+
+void InitRun::begin_dry_run() {
   Driver driver = real_statements_.driver();
-  driver.prepare = [this](const std::string& sql) { return prepare_for_dry_run(real_statements_.driver(), sql); };
+  driver.prepare = [this](const std::string& sql) { return prepare_for_dry_run(real_statements_, sql, script_); };
+  driver.is_script = script_ != nullptr;
   driver.prepare_in_zone = nullptr;  // Preparing in the zone would bypass the dry run.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
     // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
-    if (!sql.starts_with("INSERT") || !dry_run_plan_->empty()) add_to_plan(doing);
+    if (doing.starts_with("copy the rows") && dry_run_plan_->empty()) return;
+    add_to_plan(doing);
+    if (script_ != nullptr) script_->add(sql);
   };
   dry_run_statements_.emplace(std::move(driver));
   log_ = [told = std::move(log_)](LogLevel level, std::string_view line) {
@@ -95,16 +126,17 @@ std::vector<MissingPart> InitRun::schema_objects_to_create(std::vector<MissingPa
   if (dry_run_plan_ == nullptr) return missing;
   for (const MissingPart& part : missing)
     if (part.kind.empty() && part.index.empty()) planned_tables_.insert(part.table);
+  if (script_ != nullptr) return missing;
   std::erase_if(missing, [&](const MissingPart& part) {
     return part.kind.empty() && !part.index.empty() && planned_tables_.contains(part.table);
   });
   return missing;
 }
 
-void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
-                                  const std::function<void(const std::function<void()>&)>& at_once) {
+std::string InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
+                                         const std::function<void(const std::function<void()>&)>& at_once) {
   const auto to_make = [&](const std::string& script) { return schema_objects_to_create(missing_of(script)); };
-  create_delivery_tables(statements(), chosen, first_rules_, log_, to_make, at_once, [&] {
+  return create_delivery_tables(statements(), chosen, first_rules_, log_, to_make, at_once, [&] {
     // The jobs' delivery table can't be worked out while the jobs table is only planned.
     if (!planned_tables_.contains(kJobsName)) return false;
     add_to_plan("create table " + known_table(kJobsName)->delivery_table);
@@ -121,7 +153,7 @@ void InitRun::report_change(std::string_view verb, const std::string& what) {
 }
 
 void InitRun::change(std::string_view verb, const std::string& what, const std::function<void()>& work) {
-  if (dry_run_plan_ == nullptr) work();
+  if (runs_steps()) work();
   report_change(verb, what);
 }
 
@@ -134,7 +166,8 @@ void InitRun::mend(TableDrift drift, const DialectSteps& steps) {
   for (const ColumnDrift& column : drift.columns)
     if (column.needs_manual_repair && log_)
       log_(LogLevel::warning, "column " + column.repaired.name + " of " + table + " must be repaired by hand (" +
-                                  problems_of(column) + "); `waybill init --print-sql` shows how it should be");
+                                  problems_of(column) +
+                                  "); `waybill init --print-sql --dialect any` shows how it should be");
   for (const KeyDrift& key : drift.keys)
     if (key.needs_manual_repair && key.missing) {
       if (uncreatable_keys_.empty()) uncreatable_key_advice_ = duplicate_values_advice(table, key);
@@ -145,7 +178,7 @@ void InitRun::mend(TableDrift drift, const DialectSteps& steps) {
   std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.needs_manual_repair; });
   std::erase_if(drift.keys, [](const KeyDrift& key) { return key.needs_manual_repair || key.missing; });
   if (drift.columns.empty() && drift.keys.empty() && drift.reusable_archived_id == 0) return;
-  if (dry_run_plan_ == nullptr) steps.mend(drift);
+  if (runs_steps()) steps.mend(drift);
   for (const ColumnDrift& column : drift.columns) {
     const std::string name = column.repaired.name + " of " + table;
     if (column.null_rows.count != 0)
@@ -174,13 +207,18 @@ void InitRun::convert_existing_outbox(const DialectSteps& steps) {
                                                   "waybill's (" + column.repaired.name + ": " + problems_of(column) +
                                                   "); nothing was changed. Repair that column, or rename the table " +
                                                   "and describe it in a [table] section");
-    mend(std::move(drift), steps);
+    if (script_ == nullptr) mend(std::move(drift), steps);  // A script has the repair once, with all others.
   }
 }
 
 void InitRun::extend_archive(const std::string& table, const DriftCheckRules& rules) {
   const std::string archive = table + "_archive";
-  const auto lacking = if_visible([&] { return columns_that_archive_lacks(statements(), table); });
+  // An archive that is created LIKE its table gets all columns by that.
+  if (planned_tables_.contains(archive) && rules.migrations_sql.find("LIKE " + table) != std::string::npos) return;
+  const auto lacking = if_visible([&] {
+    return planned_tables_.contains(archive) ? added_columns(statements(), table)
+                                             : columns_that_archive_lacks(statements(), table);
+  });
   if (lacking.empty() || is_application_owned(statements(), rules, archive)) return;
   for (const TableFacts::Column& column : lacking) {
     const std::string what = "column " + column.name + " of " + archive;
@@ -230,15 +268,18 @@ void InitRun::update_default_attempts(const DriftCheckRules& rules,
     tolerating({ErrorCode::denied, ErrorCode::busy}, [&] {
       const auto note =
           notes::kFormerAttempts.with_name(note_name_for(statements().driver(), table, notes::kFormerAttempts));
-      if (planned_tables_.contains(table) || (has_table(statements(), "waybill_note") && note.exists(statements())))
-        return;
+      if (has_table(statements(), "waybill_note") && note.exists(statements())) return;
+      if (planned_tables_.contains(table)) return note.add(statements(), former_attempts_note({}));
       const TableShape shape = rules.read(statements(), table);
       const ColumnShape* limit = shape.column("max_retry_count");
       if (limit == nullptr || is_application_owned(statements(), rules, shape)) return;
       // Any other default is the user's choice.
       if (are_equivalent_expressions(limit->default_value, former_default_attempts_of(table)))
         change_default_attempts(table, set_default);
-      note.add(statements(), former_attempts_note(highest_event_id(statements(), table)));
+      if (script_ != nullptr)
+        script_->add_write(former_attempts_note_sql(note.name, table));
+      else
+        note.add(statements(), former_attempts_note(highest_event_id(statements(), table)));
     });
 }
 
@@ -260,8 +301,10 @@ void InitRun::bring_up_to_date(std::size_t found, const DialectSteps& steps) {
     if (dry_run_plan_ != nullptr && table == kOutboxName)
       add_to_plan("store the rules of the preset " + first_rules_.preset);
   }
+  std::vector<TableDrift> drifts;
   for (const char* table : {kOutboxName, kJobsName})
-    for (TableDrift& drift : drift_of(statements(), steps.rules, table)) mend(std::move(drift), steps);
+    for (TableDrift& drift : drift_of(statements(), steps.rules, table))
+      mend(drifts.emplace_back(std::move(drift)), steps);
   // The tables of a fresh store are not worth logging.
   const auto is_told = [&](const MissingPart& part) {
     return log_ && (found != 0 || !is_among(before, part.table, {}));
@@ -272,20 +315,13 @@ void InitRun::bring_up_to_date(std::size_t found, const DialectSteps& steps) {
   for (const MissingPart& part : schema_objects_to_create(missing))
     if (!is_among(uncreatable_keys_, part.table, part.index))
       make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
+  for (const TableDrift& events : drifts)
+    if (planned_tables_.contains(events.actual.name + "_archive"))
+      if (auto drift = drift_of_new_archive(statements(), steps.rules, events)) mend(std::move(*drift), steps);
+  if (planned_tables_.contains(kJobsName)) notes::kMaker.add(statements(), "waybill");
   note_makers(statements(), steps.rules);
   for (const std::string table : {kOutboxName, kJobsName}) extend_archive(table, steps.rules);
   if (!uncreatable_keys_.empty()) throw StorageError(ErrorCode::schema, uncreatable_key_advice_);
-}
-
-std::string spaced_out(std::string_view script) {
-  std::string text;
-  for (std::size_t end = 0; (end = script.find(";\n")) != std::string_view::npos;) {
-    text += script.substr(0, end + 2);
-    script.remove_prefix(std::min(script.find_first_not_of('\n', end + 1), script.size()));
-    // The statements within a trigger are indented, up to its END.
-    if (!script.empty() && !script.starts_with(' ') && !script.starts_with("END")) text += '\n';
-  }
-  return text.append(script);
 }
 
 }  // namespace waybill::backends

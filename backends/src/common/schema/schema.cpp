@@ -11,6 +11,11 @@ bool has_table(Statements& statements, std::string_view name) {
   return statements.driver().has_table(statements, name);
 }
 
+bool has_event_tables(Statements& statements) {
+  return has_table(statements, "waybill_schema") || has_table(statements, kOutboxName) ||
+         has_table(statements, kJobsName);
+}
+
 std::size_t schema_version(Statements& statements) {
   if (!has_table(statements, "waybill_schema")) return 0;
   return static_cast<std::size_t>(statements.integer(statements.text("schema_version")));

@@ -33,6 +33,8 @@ struct MissingPart {
 }
 
 [[nodiscard]] bool has_table(Statements& statements, std::string_view name);
+/// Returns whether the database has a store, or a table of events that the application has made.
+[[nodiscard]] bool has_event_tables(Statements& statements);
 /// Returns the number of migrations that have run, or 0 if waybill's tables are missing.
 [[nodiscard]] std::size_t schema_version(Statements& statements);
 /// Like schema_version(), but throws StorageError `schema` for a newer version. `where` names the database.
@@ -49,13 +51,15 @@ using FindMissingObjects = std::function<std::vector<MissingPart>(const std::str
 /// Creates the tables, each within one call of `at_once`, by which a dialect can put that work into a transaction. It
 /// logs the parts that an existing table had lost. Throws StorageError `schema` if `chosen` does not fit its table, or
 /// its delivery table serves another table. If the job queue's delivery table can't be created, that is only a warning,
-/// which is left out if `excuses_jobs` returns true.
-void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen,
-                            const FirstRules& first_rules, const LogSink& log, const FindMissingObjects& missing_of,
-                            const std::function<void(const std::function<void()>&)>& at_once,
-                            const std::function<bool()>& excuses_jobs = {});
-/// Returns the script for `init --print-sql`. The INSERT of each table's note ends with `if_there`. `connect` is only
-/// called if a user's table has to be inspected. `render` fills in the dialect's placeholders.
+/// which is left out if `excuses_jobs` returns true. Returns the name of the note with the rules of `chosen`, or
+/// without one of the outbox.
+std::string create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen,
+                                   const FirstRules& first_rules, const LogSink& log,
+                                   const FindMissingObjects& missing_of,
+                                   const std::function<void(const std::function<void()>&)>& at_once,
+                                   const std::function<bool()>& excuses_jobs = {});
+/// Returns their part of the script for a new store. The INSERT of each table's note ends with `if_there`. `connect` is
+/// only called if a user's table has to be inspected. `render` fills in the dialect's placeholders.
 [[nodiscard]] std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
                                               const std::optional<TableModel>& chosen, const FirstRules& first_rules,
                                               const std::function<Statements&()>& connect,

@@ -106,12 +106,42 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
                               [&](const std::string& table) { set_default_attempts(statements, table); });
 }
 
-/// `at_once` runs the work that it is given in one transaction, or directly when only a plan is made.
-void run_init(backends::InitRun& run, const SqliteOptions& options,
-              const std::function<void(const std::function<void()>&)>& at_once) {
+/// `at_once` runs the work that it is given in one transaction, or directly in a dry run. Returns the name of the
+/// note with the rules of the options' table.
+std::string run_init(backends::InitRun& run, const SqliteOptions& options,
+                     const std::function<void(const std::function<void()>&)>& at_once) {
   at_once([&] { migrate(run, options); });
   const auto missing = [&](const std::string& script) { return missing_parts_or_name_clash(run.statements(), script); };
-  run.add_delivery_tables(options.table, missing, at_once);
+  return run.add_delivery_tables(options.table, missing, at_once);
+}
+
+std::string record_migration_sql(std::size_t version) {
+  return "INSERT INTO waybill_schema (version, name, applied)\nVALUES (" + std::to_string(version) + ", '" +
+         std::string(texts::kSchema[version - 1].name) + "', unixepoch() * 1000000);\n\n";
+}
+
+/// Returns what `init` would run on a file that has a table of events.
+std::string recorded_script(Connection& connection, const SqliteOptions& options) {
+  register_sql_functions(connection.handle());
+  backends::InitScript script(connection.statements());
+  const backends::OptionRules asked = option_rules(options);
+  const Timestamp now = SystemClock{}.now();
+  backends::InitRun run(connection.statements(), options.log, asked.first_rules(options.path, now), script);
+  const std::size_t found = known_version(run.statements(), "the store");
+  if (found == 0 && !has_table(run.statements(), "waybill_schema")) {
+    script.add(std::string(texts::create_version_table));
+    if (!has_table(run.statements(), backends::kOutboxName))
+      record_application_made_tables(run.statements(), find_application_made_tables(run.statements()));
+  }
+  const std::string rules = run_init(run, options, [](const std::function<void()>& work) { work(); });
+  script.set_note(rules, asked.note_after_init(script.note(rules), options.path, false, now));
+  std::string text = script.schema_changes() + script.writes();
+  for (std::size_t done = found; done < texts::kSchema.size(); ++done) text += record_migration_sql(done + 1);
+  if (text.empty()) return text;
+  // Rebuilding a table drops the old one, which must not cascade to the rows that refer to it.
+  const bool rebuilds = text.find("DROP TABLE waybill_former") != std::string::npos;
+  return backends::spaced_out((rebuilds ? "PRAGMA foreign_keys = OFF;\n" : "") + ("SAVEPOINT waybill_init;\n" + text) +
+                              "RELEASE waybill_init;\nPRAGMA journal_mode = WAL;\n");
 }
 
 }  // namespace
@@ -120,6 +150,7 @@ void create_tables(SqliteOptions options, const backends::FirstRules& first_rule
   options.mode = OpenMode::create;
   if (!first_rules.preset.empty()) options.durability = Durability::full;  // Rules must outlast a power cut.
   Connection connection(options);
+  register_sql_functions(connection.handle());
   // Rebuilding a table drops the old one, which must not cascade to the rows that refer to it.
   connection.statements().driver().execute("PRAGMA foreign_keys = OFF", "migrate");
   // Log lines are held back until the commit, so that no change is reported that is then rolled back.
@@ -170,14 +201,13 @@ std::string sqlite_schema_sql(const SqliteOptions& options) {
   std::string text = sqlite::new_file_pragmas(options) + "SAVEPOINT waybill_init;\n";
   text += std::string(sql::sqlite::create_version_table) + ";\n\n";
   std::size_t version = 0;
-  for (const auto& step : sql::sqlite::kSchema) {
-    ++version;
-    text += sqlite::with_inbox_default(step.text) +
-            "\n\nINSERT INTO waybill_schema (version, name, applied)\nVALUES (" + std::to_string(version) + ", '" +
-            std::string(step.name) + "', unixepoch() * 1000000);\n\n";
-  }
+  for (const auto& step : sql::sqlite::kSchema)
+    text += sqlite::with_inbox_default(step.text) + "\n\n" + sqlite::record_migration_sql(++version);
   std::optional<sqlite::Connection> connection;
-  const auto connect = [&]() -> auto& { return connection.emplace(options).statements(); };
+  const auto connect = [&]() -> auto& {
+    sqlite::register_sql_functions(connection.emplace(options).handle());
+    return connection->statements();
+  };
   // The script needs no path, but the rules must be those of a file.
   text += backends::delivery_tables_sql(sqlite::driver_of(nullptr), "", options.table,
                                         sqlite::option_rules(options).first_rules("any file", {}), connect,
@@ -186,6 +216,16 @@ std::string sqlite_schema_sql(const SqliteOptions& options) {
   if (options.full_indexes) text += std::string(sql::sqlite::full_indexes) + "\n\n";
   // Last, since SQLite refuses it at the beginning of a transaction, but ignores it in one that has written.
   return backends::spaced_out(text + "RELEASE waybill_init;\nPRAGMA journal_mode = WAL;\n");
+}
+
+std::string sqlite_schema_sql_for_database(const SqliteOptions& options) {
+  std::error_code unknown;
+  if (!std::filesystem::exists(options.path, unknown) && !unknown) return sqlite_schema_sql(options);
+  SqliteOptions reading = options;
+  reading.mode = OpenMode::read_only;
+  sqlite::Connection connection(reading);
+  return backends::has_event_tables(connection.statements()) ? sqlite::recorded_script(connection, reading)
+                                                             : sqlite_schema_sql(options);
 }
 
 std::vector<std::string> sqlite_init_plan(const SqliteOptions& options) {
@@ -198,6 +238,7 @@ std::vector<std::string> sqlite_init_plan(const SqliteOptions& options) {
     reading.path = ":memory:";
   }
   sqlite::Connection connection(reading);
+  sqlite::register_sql_functions(connection.handle());
   if (plan.empty() && !connection.is_immutable() &&
       first_text(connection.statements().get("PRAGMA journal_mode")) != "wal")
     plan.emplace_back("change the journal mode to WAL");

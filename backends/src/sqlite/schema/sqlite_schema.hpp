@@ -21,4 +21,7 @@ void create_tables(SqliteOptions options, const backends::FirstRules& first_rule
 /// Runs `create` unless the index exists.
 void ensure_index(Statements& statements, std::string_view name, std::string_view create);
 
+/// Gives a connection the functions that the queries about an existing table call. It is in sqlite_table.cpp.
+void register_sql_functions(sqlite3* db);
+
 }  // namespace waybill::sqlite

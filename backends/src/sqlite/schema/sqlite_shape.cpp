@@ -61,12 +61,19 @@ std::string column_definition_sql(const ColumnShape& column) {
 /// are, so that they then refer to the new table.
 void rebuild_table(Statements& statements, const std::string& table, const std::string& create,
                    const std::string& columns, const std::string& values) {
-  std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
-                       "PRAGMA legacy_alter_table = OFF; " + create + "; INSERT INTO " + table + " (" + columns +
-                       ") SELECT " + values + " FROM waybill_former; DROP TABLE waybill_former";
+  const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "repair " + table); };
   const std::vector<std::string> parts = create_statements_of(statements, table);
-  for (const std::string& part : std::span(parts).subspan(1)) script += "\n;" + part;
-  statements.driver().execute(script, "repair " + table);
+  const TableShape shape = read_table_shape(statements, table);
+  const bool has_counter = shape.column("id") != nullptr && shape.column("id")->auto_increment;
+  run("PRAGMA legacy_alter_table = ON");
+  run("ALTER TABLE " + table + " RENAME TO waybill_former");
+  run("PRAGMA legacy_alter_table = OFF");
+  run(create);
+  // The ids of purged events must not be used again.
+  if (has_counter) run("UPDATE sqlite_sequence SET name = '" + table + "' WHERE name = 'waybill_former'");
+  run("INSERT INTO " + table + " (" + columns + ")\nSELECT " + values + " FROM waybill_former");
+  run("DROP TABLE waybill_former");
+  for (const std::string& part : std::span(parts).subspan(1)) run(part);
 }
 
 /// Rebuilds the table with its drifted columns corrected and its missing ones added. Other columns and the constraints
@@ -100,8 +107,9 @@ void repair_columns(Statements& statements, const backends::TableDrift& drift) {
                     : name);
   }
   if (!has_key)
-    throw StorageError(ErrorCode::schema, table.name + " can't be repaired while id is not its primary key; nothing " +
-                                              "was changed. `waybill init --print-sql` shows how it should be");
+    throw StorageError(ErrorCode::schema,
+                       table.name + " can't be repaired while id is not its primary key; nothing " +
+                           "was changed. `waybill init --print-sql --dialect any` shows how it should be");
   for (const backends::ColumnDrift& column : drift.columns)
     if (!column.actual) add(definitions, column_definition_sql(column.repaired));
   for (const std::string& constraint : table.constraints) add(definitions, constraint);
@@ -141,13 +149,15 @@ void set_default_attempts(Statements& statements, const std::string& table) {
   const std::string former = backends::former_default_attempts_of(table);
   definition.replace(definition.find(former, backends::to_lower_ascii(definition).find("default")), former.size(),
                      std::to_string(kDefaultAttempts));
-  const std::string create =
-      backends::replaced_everywhere(create_statements_of(statements, table).front(), column.definition, definition);
-  statements.driver().execute(
-      "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = " + backends::enclosed(create, '\'') +
-          " WHERE type = 'table' AND name = '" + table + "'; PRAGMA schema_version = " +
-          std::to_string(statements.integer("PRAGMA schema_version") + 1) + "; PRAGMA writable_schema = RESET",
-      "change a default of " + table);
+  const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "change a default of " + table); };
+  run("PRAGMA writable_schema = ON");
+  run("UPDATE sqlite_master SET sql = replace(sql, " + backends::enclosed(column.definition, '\'') + ", " +
+      backends::enclosed(definition, '\'') + ")\nWHERE type = 'table' AND name = '" + table + "'");
+  run("PRAGMA writable_schema = RESET");
+  // Other connections read the schema again once its version has risen. A script can't know that number, so a view
+  // raises it.
+  run("CREATE VIEW waybill_former AS SELECT 1");
+  run("DROP VIEW waybill_former");
 }
 
 std::string current_schema() {
@@ -176,14 +186,15 @@ backends::DriftCheckRules drift_check_rules() {
 void repair_table_drift(Statements& statements, const backends::TableDrift& drift) {
   const std::string& table = drift.actual.name;
   const auto run = [&](const std::string& script) { statements.driver().execute(script, "repair " + table); };
-  for (const backends::KeyDrift& key : drift.keys)
-    run("DROP INDEX " + key.expected.name + "; " + key.expected.definition);
   if (!drift.columns.empty()) repair_columns(statements, drift);
-  // The ids of purged events must not be reused either.
-  const std::int64_t given = read_table_shape(statements, table).last_assigned_id;
-  if (const std::int64_t last = std::max(drift.actual.last_assigned_id, drift.reusable_archived_id); last > given)
-    run("DELETE FROM sqlite_sequence WHERE name = '" + table + "'; INSERT INTO sqlite_sequence VALUES ('" + table +
-        "', " + std::to_string(last) + ")");
+  for (const backends::KeyDrift& key : drift.keys) {
+    run("DROP INDEX " + key.expected.name);
+    run(key.expected.definition);
+  }
+  if (drift.reusable_archived_id == 0) return;
+  run("DELETE FROM sqlite_sequence WHERE name = '" + table + "'");
+  run("INSERT INTO sqlite_sequence\nSELECT '" + table + "', max((SELECT max(id) FROM " + table +
+      "_archive), coalesce((SELECT max(id) FROM " + table + "), 0))");
 }
 
 }  // namespace waybill::sqlite

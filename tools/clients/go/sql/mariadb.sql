@@ -32,7 +32,6 @@ CREATE TABLE IF NOT EXISTS biz_outbox_event (
     deleted TINYINT NOT NULL DEFAULT 0,
     create_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)),
     update_time DATETIME(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6)) ON UPDATE CURRENT_TIMESTAMP(6),
-    insert_time DATETIME(6) DEFAULT CURRENT_TIMESTAMP(6) /*! INVISIBLE */,
     PRIMARY KEY (id),
     UNIQUE KEY uk_event_no (event_no),
     KEY idx_status_retry_time (publish_status, next_retry_time),
@@ -257,6 +256,12 @@ INSERT INTO waybill_note (name, value)
 SELECT 'former attempts of biz_message_event', 'none'
 FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
+
+INSERT INTO waybill_note (name, value)
+SELECT 'maker of biz_message_event', 'waybill'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('maker of biz_message_event', 'table of waybill_message_delivery'))
   AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
 CREATE TABLE IF NOT EXISTS waybill_message_delivery (

@@ -327,6 +327,12 @@ FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts of biz_message_event', 'table of waybill_message_delivery'))
   AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
+INSERT INTO waybill_note (name, value)
+SELECT 'maker of biz_message_event', 'waybill'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('maker of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
+
 CREATE OR REPLACE FUNCTION waybill_utf8(bytes bytea) RETURNS text LANGUAGE plpgsql STABLE STRICT AS $body$
     BEGIN RETURN convert_from(bytes, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END $body$;
 

@@ -266,6 +266,12 @@ FROM (SELECT 1 AS one) AS once
 WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('former attempts of biz_message_event', 'table of waybill_message_delivery'))
   AND NOT EXISTS (SELECT 1 FROM biz_message_event);
 
+INSERT INTO waybill_note (name, value)
+SELECT 'maker of biz_message_event', 'waybill'
+FROM (SELECT 1 AS one) AS once
+WHERE NOT EXISTS (SELECT 1 FROM waybill_note WHERE name IN ('maker of biz_message_event', 'table of waybill_message_delivery'))
+  AND NOT EXISTS (SELECT 1 FROM biz_message_event);
+
 CREATE TABLE IF NOT EXISTS waybill_message_delivery (
     id                INTEGER PRIMARY KEY AUTOINCREMENT,
     event_no          TEXT    NOT NULL,

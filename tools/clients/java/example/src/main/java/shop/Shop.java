@@ -13,7 +13,10 @@ public class Shop {
         SpringApplication.run(Shop.class, args);
     }
 
-    /** Events get their Snowflake ids where the orders do. */
+    /**
+     * Events get their Snowflake ids where the orders do. Ids decide the order of delivery, and those of several
+     * servers can reverse the events of an order. So leave this bean out unless other code writes ids to the outbox.
+     */
     @Bean
     EventIdGenerator eventIds() {
         return IdWorker::getId;
