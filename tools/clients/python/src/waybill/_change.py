@@ -1,5 +1,6 @@
 """The steps of `cancel` and `reschedule`, as tools/clients/README.md lists them."""
 
+import time
 from datetime import datetime, timedelta
 
 from . import _time
@@ -16,7 +17,9 @@ def cancel(link: BaseLink, event_no: str) -> Steps[ChangeResult]:
 def reschedule(
     link: BaseLink, event_no: str, delay: timedelta | None, not_before: datetime | None
 ) -> Steps[ChangeResult]:
-    return _change(link, text("event_no", event_no, 64), _time.checked_due(delay, not_before))
+    no, when = text("event_no", event_no, 64), _time.checked_due(delay, not_before)
+    _time.to_store(when, str(time.time_ns() // 1000), None)  # Refuses a time out of range, also for an unknown number.
+    return _change(link, no, when)
 
 
 def _change(link: BaseLink, no: str, when: timedelta | datetime | None) -> Steps[ChangeResult]:
