@@ -29,7 +29,7 @@ waybill_sources_in(waybill_core src/service address_check background_maintenance
 waybill_sources_in(waybill_core src/subscriptions deliveries expiry fan_out fan_out_record history inspection queue
   queue_claims records scans subscription subscription_relay subscriptions transaction worker leases under_way
   filter_index sender_loop workers)
-waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared unwritten_rows
+waybill_sources_in(waybill_core src/write_once claims delivery_record new_event_queue settlements shared
   write_once partition_holder late_cancels long_flights)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_sources(waybill_core PRIVATE src/service/subscription_service.cpp)

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "contract/subscription_fixture.hpp"
+#include "support/delivery_records.hpp"
 #include "support/property.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
@@ -26,10 +27,10 @@ bool are_all(const std::vector<SettleStatus>& statuses, SettleStatus wanted) {
   return std::all_of(statuses.begin(), statuses.end(), [&](SettleStatus one) { return one == wanted; });
 }
 
-/// Delivers all that it gets until nothing is left to claim or to write.
+/// Delivers all that it gets until nothing is left to claim.
 Numbers deliver_all(IEventRepository& relay, const ClaimRequest& request) {
   Numbers all;
-  for (ClaimResult claimed = relay.claim(request); !claimed.events.empty() || claimed.more || relay.write_deferred();) {
+  for (ClaimResult claimed = relay.claim(request); !claimed.events.empty() || claimed.more;) {
     for (const Event& event : claimed.events) all.push_back(event.event_no);
     claimed = relay.exchange(outcomes_of(claimed.events), request).claimed;
   }
@@ -40,23 +41,21 @@ class WritingOnce : public Contract {
  protected:
   WritingOnce() : Contract(outbox_kinds()) {}
 
-  std::unique_ptr<IEventRepository> start(const std::string& owner, std::size_t most_unwritten, bool purge = false) {
-    mode.emplace(WriteOnceOptions{.owner = owner, .most_unwritten = most_unwritten, .purge = purge});
+  std::unique_ptr<IEventRepository> start(const std::string& owner, bool purge = false) {
+    mode.emplace(WriteOnceOptions{.owner = owner, .purge = purge});
     return mode->wrap(database->open());
   }
   /// Starts a relay that has delivered a full batch as usual, so that it goes on without claims.
-  void start_busy(std::size_t most_unwritten = 0, bool purge = false) {
-    worker = start("a", most_unwritten, purge);
+  void start_busy(bool purge = false) {
+    worker = start("a", purge);
     append({"first1", "first2"});
     REQUIRE(deliver_all(*worker, claim_request(2)).size() == 2);
   }
   std::vector<Event> take(const ClaimRequest& request = claim_request()) { return worker->claim(request).events; }
-  /// Leaves e1 and e2 in a record, and e3 undelivered.
-  void record_two() {
-    start_busy(100);
+  /// Leaves e1 and e2 in a delivery record, and e3 undelivered. Returns the record's name.
+  std::string record_two() {
     append_many("e", 1, 3);
-    REQUIRE(are_all(worker->settle(outcomes_of(take(claim_request(2)))), SettleStatus::applied));
-    REQUIRE(count_unwritten(*store).events == 2);
+    return leave_delivery_record(*store, {get("e1"), get("e2")}, now());
   }
 
   std::optional<WriteOnce> mode;
@@ -86,7 +85,7 @@ TEST_CASE_METHOD(WritingOnce,
 
 TEST_CASE_METHOD(WritingOnce, "write-once: marking a range of ids as delivered skips the scheduled events within it",
                  "[built-in]") {
-  start_busy(1000);
+  start_busy();
   append_many("a", 1, 100);
   append_many("later", 1, 1, now() + 1h);
   append_many("b", 1, 3);
@@ -113,7 +112,7 @@ TEST_CASE_METHOD(WritingOnce, "a claim of listed ids does not touch a row whose 
 
 TEST_CASE_METHOD(WritingOnce, "write-once: under light traffic events are claimed normally, and no partition is leased",
                  "[built-in]") {
-  worker = start("a", 100);
+  worker = start("a");
   for (const char* number : {"e1", "e2", "e3"}) {
     append({number});
     const std::vector<Event> taken = take();
@@ -145,63 +144,52 @@ TEST_CASE_METHOD(WritingOnce,
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"x1", "x2"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: in a burst, row updates lag behind deliveries by no more than the limit",
+TEST_CASE_METHOD(WritingOnce, "write-once: in a burst, the rows of each batch are written before the next is taken",
                  "[built-in]") {
-  start_busy(250);
+  start_busy();
   append_many("e", 1, 650);
-  std::uint64_t most = 0;
   std::size_t delivered = 0;
   for (std::vector<Event> taken = take(); !taken.empty();) {
     delivered += taken.size();
     taken = worker->exchange(outcomes_of(taken), claim_request()).claimed.events;
-    const std::uint64_t unwritten = count_unwritten(*store).events;
-    CHECK(store->stats({}).of(Status::succeeded) + unwritten == delivered + 2);
-    most = std::max(most, unwritten);
+    CHECK(store->stats({}).of(Status::succeeded) == delivered + 2);
   }
-  CHECK(most == 200);
-  CHECK(deliver_all(*worker, claim_request()).empty());
   CHECK(delivered == 650);
-  CHECK(store->stats({}).of(Status::succeeded) == 652);
-  CHECK(count_unwritten(*store).events == 0);
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: deliveries that were recorded before a crash are not repeated",
-                 "[built-in]") {
+TEST_CASE_METHOD(WritingOnce, "write-once: the events of a delivery record from 0.6.0 are not repeated", "[built-in]") {
+  const bool has_crashed = GENERATE(false, true);
+  if (has_crashed) start_busy();
   record_two();
   const Timestamp delivered = now();
-  CHECK(recorded_delivery(*store, get("e2")) == delivered);
-  CHECK_FALSE(recorded_delivery(*store, get("e3")));
-  worker = start("b", 100);
-  const ClaimResult waiting = worker->claim(claim_request());
-  CHECK((waiting.events.empty() && waiting.limited));
+  worker = start("b");
+  if (has_crashed) CHECK(worker->claim(claim_request()).limited);
   clock().advance(31s);
-  const std::vector<Event> taken = take();
-  CHECK(numbers_of(taken) == Numbers{"e3"});
-  CHECK(status_of("e3") == Status::in_progress);
-  CHECK(are_all(worker->settle(outcomes_of(taken)), SettleStatus::applied));
-  CHECK(worker->write_deferred());
+  CHECK(deliver_all(*worker, claim_request()) == Numbers{"e3"});
   CHECK(get("e1").published_time == delivered);
-  CHECK(count_unwritten(*store).events == 0);
+  CHECK(delivery_records(*store).empty());
 }
 
 TEST_CASE_METHOD(WritingOnce, "write-once: a damaged or mismatched delivery record loses no event", "[built-in]") {
-  record_two();
-  const std::string name = store->services().write_once_table()->note_names("delivered ").at(0);
+  start_busy();
+  const std::string name = record_two();
   const std::string text = *store->note(name);
   store->set_note(name, GENERATE_COPY(as<std::string>{}, "", text.substr(0, text.rfind(' ')), text + "!",
                                       text.substr(0, text.find(':')) + ":1 1"));
   mode->resign(*store);
-  worker = start("b", 100);
+  worker = start("b");
   Numbers numbers = deliver_all(*worker, claim_request());
   std::sort(numbers.begin(), numbers.end());
   CHECK(numbers == Numbers{"e1", "e2", "e3"});
-  CHECK(count_unwritten(*store).events == 0);
+  CHECK(delivery_records(*store).empty());
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: cancel skips events that are recorded as delivered, but not those in flight",
+TEST_CASE_METHOD(WritingOnce, "write-once: cancel skips events that are delivered, but not those in flight",
                  "[built-in]") {
-  record_two();
-  const std::vector<Event> taken = take();
+  start_busy();
+  append_many("e", 1, 3);
+  const std::vector<Event> taken =
+      worker->exchange(outcomes_of(take(claim_request(2))), claim_request()).claimed.events;
   CHECK(store->cancel({}, "not wanted", 10) == 1);
   CHECK(status_of("e1") == Status::succeeded);
   (void)worker->settle(outcomes_of(taken));
@@ -211,12 +199,12 @@ TEST_CASE_METHOD(WritingOnce, "write-once: cancel skips events that are recorded
 
 TEST_CASE_METHOD(WritingOnce, "write-once: a relay that has lost its partitions is fenced and changes no row",
                  "[built-in]") {
-  start_busy(GENERATE(0U, 100U));
+  start_busy();
   append_many("e", 1, 3);
   const std::vector<Event> stale = take(claim_request(3));
   clock().advance(20s);
   CHECK(worker->extend({{token_of(stale[0])}}, 30s).at(0) == SettleStatus::applied);
-  const auto other = start("b", 0);
+  const auto other = start("b");
   clock().advance(29s);
   CHECK(other->claim(claim_request()).events.empty());
   clock().advance(2s);
@@ -227,15 +215,14 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a relay that has lost its partitions 
   outcomes[1].command = Command::reject;
   CHECK(are_all(worker->settle(outcomes), SettleStatus::fenced));
   CHECK(store->query({}, {}) == before);
-  CHECK(count_unwritten(*store).events == 0);
 }
 
 TEST_CASE_METHOD(WritingOnce, "write-once: a partition moves to another relay only after its events are acknowledged",
                  "[built-in]") {
-  start_busy(1000);
+  start_busy();
   append_many("e", 1, 200);
   const std::vector<Event> under_way = take(claim_request(200));
-  const auto other = start("b", 1000);
+  const auto other = start("b");
   const auto look = [&] {
     clock().advance(300ms);
     CHECK(take().empty());
@@ -254,7 +241,7 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a partition moves to another relay on
 
 TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not keep other events from being delivered",
                  "[built-in]") {
-  start_busy(100);
+  start_busy();
   std::vector<NewEvent> events = make_events("blocked", 101);
   for (NewEvent& event : events) {
     event.aggregate_id = "x";
@@ -266,12 +253,14 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not ke
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"free"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass delivered events until their rows are updated",
+TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass events in flight until their rows are updated",
                  "[built-in]") {
-  record_two();
+  start_busy();
+  append_many("e", 1, 3);
+  const std::vector<Event> first = take(claim_request(2));
   const PublishedRequest request{.owner = "relay-a"};
   CHECK(worker->published(request).in_progress == Position{now(), get("e1").id});
-  CHECK(worker->write_deferred());
+  CHECK(are_all(worker->settle(outcomes_of(first)), SettleStatus::applied));
   CHECK_FALSE(worker->published(request).in_progress);
   const Timestamp last = now();
   clock().advance(-500ms);
@@ -285,7 +274,7 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass delivered even
 TEST_CASE_METHOD(WritingOnce,
                  "write-once: with purge, a delivered row is deleted instead of updated, and all counts add up",
                  "[built-in]") {
-  start_busy(GENERATE(0U, 1000U), true);
+  start_busy(true);
   append_many("e", 1, 150);
   if (GENERATE(false, true)) (void)store->rollup(10);
   CHECK(deliver_all(*worker, claim_request()).size() == 150);
@@ -304,7 +293,7 @@ using SubscribedOnce = WithSubscribers<WritingOnce>;
 
 TEST_CASE_METHOD(SubscribedOnce, "a subscription gets events that a write-once relay already delivered to a route",
                  "[built-in]") {
-  start_busy(100, GENERATE(false, true));
+  start_busy(GENERATE(false, true));
   subscribe(subscription_named("s"));
   append_many("e", 1, 3);
   CHECK(deliver_all(*worker, claim_request(2)).size() == 3);
@@ -314,14 +303,12 @@ TEST_CASE_METHOD(SubscribedOnce, "a subscription gets events that a write-once r
 
 TEST_CASE_METHOD(WritingOnce, "write-once: acknowledging several batches together keeps their replay positions",
                  "[built-in]") {
-  start_busy(100);
+  start_busy();
   append_many("e", 1, 3);
   std::vector<Event> taken = take(claim_request(1));
   clock().advance(2ms);
   taken.push_back(take(claim_request(1)).at(0));
   REQUIRE(are_all(worker->settle(outcomes_of(taken)), SettleStatus::applied));
-  CHECK(count_unwritten(*store).events == 2);
-  CHECK(write_recorded(*store) == 0);
   for (const Event& event : taken) CHECK(position_of(get(event.event_no)) == position_of(event));
 }
 
@@ -335,7 +322,7 @@ TEST_CASE_METHOD(WritingOnce,
   second.event_no = "e2";
   REQUIRE(store->cancel(second, "not wanted", 1) == 1);
   clock().advance(2s);
-  (void)worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(get("e1").publish_status == Status::in_progress);
   CHECK(is_cancelled_too_late(*store, get("e2")));
   CHECK(are_all(worker->settle(outcomes_of(taken)), SettleStatus::applied));
@@ -348,8 +335,7 @@ TEST_CASE_METHOD(WritingOnce, "write-once: two workers deliver each event once a
   const auto property = [&] {
     const std::string prefix = "r" + std::to_string(++round) + '-';
     clock().advance(1min);
-    std::array<std::unique_ptr<IEventRepository>, 2> workers{start(prefix, *rc::gen::element(0U, 6U, 1000U)),
-                                                             mode->wrap(database->open())};
+    std::array<std::unique_ptr<IEventRepository>, 2> workers{start(prefix), mode->wrap(database->open())};
     std::array<std::vector<Event>, 2> held;
     std::map<std::string, std::deque<std::string>> owed;
     const auto step = [&](std::size_t at, bool may_fail) {
@@ -372,7 +358,7 @@ TEST_CASE_METHOD(WritingOnce, "write-once: two workers deliver each event once a
       ExchangeResult result = workers[at]->exchange(outcomes, ordered_request(3));
       RC_ASSERT(are_all(result.settled, SettleStatus::applied));
       held[at] = std::move(result.claimed.events);
-      return !held[at].empty() || workers[at]->write_deferred() || result.claimed.more || result.claimed.next_due;
+      return !held[at].empty() || result.claimed.more || result.claimed.next_due;
     };
     for (int number = 0, steps = *rc::gen::inRange(0, 40); steps > 0; --steps) {
       for (int more = *rc::gen::inRange(0, 4); more > 0; --more) {

@@ -13,7 +13,6 @@
 #include "support/mysql_server.hpp"
 #include "support/rounds.hpp"
 #include "waybill/relay_runner.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill::test {
 namespace {
@@ -112,8 +111,7 @@ TEST_CASE("MySQL: kills with order by aggregate leave first deliveries in order"
   }
 }
 
-TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch at most, and leaves no record",
-          "[slow]") {
+TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch at most", "[slow]") {
   constexpr std::size_t kEvents = 2000;
   constexpr std::size_t kBatch = 20;
   const Words words{"--write-once", "--batch", std::to_string(kBatch), "--lease", "2s", "--recovery", "200ms"};
@@ -129,10 +127,8 @@ TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch
     }));
     relay.signal(SIGKILL);
     REQUIRE(relay.wait().signal == SIGKILL);
-    const auto store = open_mysql(database.options());
     std::vector<Delivery> deliveries = read_output(read_file(site.output_of("killed"))).deliveries;
-    std::cout << "killed after " << deliveries.size() << " deliveries, " << count_unwritten(*store).events
-              << " of them only in records" << std::endl;
+    CHECK(site.books().succeeded + kBatch >= deliveries.size());
 
     const std::vector<Delivery> rest = read_output(site.drain("successor", words)).deliveries;
     deliveries.insert(deliveries.end(), rest.begin(), rest.end());
@@ -140,7 +136,6 @@ TEST_CASE("MySQL: a write-once relay that is killed in a burst repeats one batch
     CHECK(count_repeats(deliveries) <= kBatch);
     CHECK(order_breaks(deliveries) == std::vector<std::string>{});
     CHECK(site.books().succeeded == kEvents);
-    CHECK(count_unwritten(*store).events == 0);
   }
 }
 

@@ -383,7 +383,7 @@ const Turmoil::Life& Turmoil::life_of(const std::string& owner) const {
 /// Checks "What a crash repeats" of docs/concepts/delivery.md. An event is delivered again only when its relay had lost
 /// the lease (frozen, short of CPU, or kept from the store) and says so, or was killed. The kill takes the last batch
 /// of each worker, and on a server the outcomes that were put off. A relay names those before it delivers another
-/// batch. A write-once relay that is frozen between the check of its lease and the record of a batch can't tell that it
+/// batch. A write-once relay that is frozen between the check of its lease and the write of a batch can't tell that it
 /// has lost the lease, so each freeze may repeat one batch of each worker unsaid.
 void Turmoil::audit_repeats(const std::vector<Delivery>& deliveries) {
   std::map<std::string, std::size_t> unsaid_by_life;

@@ -269,7 +269,7 @@ test("a cancel that comes too late says so, and so does the event's page", cance
 test("each reason for waiting is told with its cure, and the night's jobs are done", night);
 test("old counts tell their age, and a slow search is not repeated", slowStore);
 
-test("conflicting relays and unwritten events are named", writeOnce);
+test("conflicting relays are named", writeOnce);
 
 test("causes are found and cured", badMorning);
 

@@ -75,18 +75,16 @@ async function stuck(context, kind) {
   await close(page);
 }
 
-/** The record says that the first of two events, E1, is delivered. It ends in the fingerprint of that number. */
 export async function writeOnce(context) {
   const store = "sqlite:once.db";
-  const waybill = (words, input) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store], {}, input);
+  const waybill = (words) => run(process.env.WAYBILL_COMMAND, [...words, "--store", store]);
   waybill(["init"]);
   waybill(["rules", "preset="]); // Only in a store without rules can relays differ in their order.
-  const relays = Object.entries({ usual: ["--order", "none"], once: ["--write-once"] }).map(([owner, flags]) => {
+  for (const [owner, flags] of Object.entries({ usual: ["--order", "none"], once: ["--write-once"] })) {
     const words = ["relay", "--store", store, "--owner", owner, "--to", "other=exec:true", ...flags];
     const child = spawn(process.env.WAYBILL_COMMAND, words, { cwd: folder, stdio: "ignore" });
     context.after(() => child.kill("SIGKILL"));
-    return child;
-  });
+  }
   const server = new Server(store);
   await server.start();
   context.after(() => server.stop());
@@ -96,17 +94,6 @@ export async function writeOnce(context) {
   await picture(page, "conflict");
   await page.getByRole("link", { name: "Relays", exact: true }).click();
   await see(page, ".relays tr", /once.*write-once/);
-  await Promise.all(relays.map((relay) => relay.kill() && once(relay, "exit"))); // They would write the row.
-
-  await page.evaluate(() => (location.hash = "#/"));
-  const record = "INSERT INTO waybill_note (name, value) VALUES ('delivered 1.1 1', '1 1600000000000000 1gk7ld0')";
-  waybill(["put"], [1, 2].map((number) => JSON.stringify(event(number)) + "\n").join(""));
-  run("sqlite3", ["-cmd", ".timeout 20000", "once.db", record]);
-  await see(page, ".figure", /Backlog1.*1 delivered, not yet written/);
-  await picture(page, "unwritten");
-  await page.evaluate(() => (location.hash = "#/event/E1"));
-  await see(page, ".outlook", /It was delivered at 2020.*its row is not written yet/);
-  await picture(page, "unwritten-event");
   await close(page);
 }
 

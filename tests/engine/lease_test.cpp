@@ -140,8 +140,7 @@ class WithRoutes : public WithoutClaims {
   WithRoutes() {
     for (const char* owner : {"a", "b"}) {
       gates[owner] = {std::make_shared<Gate>(), std::make_shared<Gate>()};
-      const WriteOnceOptions given{
-          .owner = owner, .most_unwritten = 100, .gates = gates[owner], .stopwatch = [this] { return stopwatch; }};
+      const WriteOnceOptions given{.owner = owner, .gates = gates[owner], .stopwatch = [this] { return stopwatch; }};
       relays.try_emplace(owner, given).first->second.yield_to([this](IEventRepository&) { return has_rival; });
     }
     start_busy();
@@ -254,21 +253,16 @@ TEST_CASE_METHOD(WithRoutes,
   CHECK(other->claim(of_route(0)).events.empty());
 }
 
-TEST_CASE_METHOD(WithRoutes,
-                 "write-once: a relay that sees a conflicting relay updates its rows and falls back to claims") {
+TEST_CASE_METHOD(WithRoutes, "write-once: a relay that sees a conflicting relay falls back to claims") {
   const auto is_leased = [&] { return PartitionLease("", "a", 30s).look(*store).owner; };
   append_many("orders", 6);
   (void)worker->settle(successes(take(of_route(0, 2))));
   const std::vector<Event> under_way = take(of_route(0, 2));
-  REQUIRE(unwritten() == 2);
+  REQUIRE(is_leased());
   has_rival = true;
   wait(300ms);
-  CHECK(take(of_route(0)).empty());
-  CHECK(is_leased());
-  CHECK(worker->settle(successes(under_way)) == Statuses(2, SettleStatus::applied));
-  CHECK(worker->write_deferred());
-  CHECK(unwritten() == 0);
   CHECK(take(of_route(0, 2)).size() == 2);
+  CHECK(worker->settle(successes(under_way)) == Statuses(2, SettleStatus::applied));
   CHECK(status_of("orders6") == Status::in_progress);
   CHECK_FALSE(is_leased());
 
@@ -293,14 +287,13 @@ TEST_CASE_METHOD(WithRoutes,
 }
 
 TEST_CASE_METHOD(WithoutClaims, "a row that was updated after it was read is not marked as sent") {
-  start_busy(GENERATE(0U, 100U));
+  start_busy();
   append({"changed", "same", "next"});
   const std::vector<Event> taken = take(up_to(2));
   // A claim and a release raise the version, as an application's UPDATE does.
   const Settlement release = outcome(store->claim(up_to(1)).events.at(0), Command::release);
   REQUIRE(store->settle({&release, 1}) == Statuses{SettleStatus::applied});
   (void)worker->settle(successes(taken));
-  CHECK_FALSE(recorded_delivery(*store, get("changed")));
   Names again = deliver_all(*worker);
   std::sort(again.begin(), again.end());
   CHECK(again == Names{"changed", "next"});

@@ -1,7 +1,6 @@
 // Write-once batches that are mixed, cut short, or settled by two threads.
 
 #include "engine/write_once_fixture.hpp"
-#include "waybill/detail/store_services.hpp"
 
 namespace waybill::test {
 namespace {
@@ -50,12 +49,11 @@ TEST_CASE_METHOD(WithoutClaims, "write-once: a batch is empty if all its rows ar
   CHECK(take().empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "write-once: events recorded as delivered are not repeated when their ids have gaps") {
-  start_busy(100);
+TEST_CASE_METHOD(WithoutClaims, "write-once: events in flight are not repeated when their ids have gaps") {
+  start_busy();
   append({"e1", "e2", "gap", "e3", "e4", "e5"});
   cancel("gap");
-  for (int batch = 0; batch < 2; ++batch) (void)worker->settle(successes(take(up_to(2))));
-  REQUIRE(unwritten() == 4);
+  for (int batch = 0; batch < 2; ++batch) REQUIRE(take(up_to(2)).size() == 2);
   CHECK(names(take()) == Names{"e5"});
 }
 
@@ -132,28 +130,19 @@ TEST_CASE_METHOD(WithoutClaims,
 }
 
 TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: row updates are not deferred while another worker waits to make a normal claim") {
-  start_busy(100);
-  append({"e1", "e2", "e3"});
-  const std::vector<Event> taken = take(up_to(2));
-  meddling.is_list_incomplete = true;
-  REQUIRE(worker_of("a")->claim(up_to(100)).events.empty());
-  (void)worker->settle(successes(taken));
-  CHECK(unwritten() == 0);
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a locked row of a delivered event does not block the fallback to normal claims") {
+                 "write-once: a locked row of a delivered event neither blocks normal claims, nor is sent by one") {
   start_busy();
   append({"locked"});
   meddling.locked = {get("locked").id};
-  (void)worker->settle(successes(take()));
+  const std::vector<Settlement> outcomes = successes(take());
+  REQUIRE(worker->settle(outcomes) == Statuses{SettleStatus::locked});
   append({"e"});
   meddling.is_list_incomplete = true;
   REQUIRE(take().empty());
-  ClaimRequest request = up_to(100);
-  request.partitions = {std::uint64_t{1} << (Partitions::hash_of("e") % Partitions::kCount)};
-  CHECK(names(take(request)) == Names{"e"});
+  meddling.next[Call::claim] = [&] { meddling.locked.clear(); };
+  CHECK(names(take()) == Names{"e"});
+  CHECK(worker->settle(outcomes) == Statuses{SettleStatus::applied});
+  CHECK(status_of("locked") == Status::succeeded);
 }
 
 TEST_CASE_METHOD(WithoutClaims,
@@ -196,38 +185,6 @@ TEST_CASE_METHOD(WithoutClaims, "write-once: after a failed read, a relay querie
   meddling.longest_list = 0;
   CHECK(names(take(up_to(1))) == Names{"e2"});
   CHECK(meddling.longest_list > 0);
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a relay does not apply a delivery record that another relay has just written") {
-  start_busy();
-  append({"e"});
-  const std::vector tokens{token_of(take().at(0))};
-  clock->advance(30s);
-  const std::string name = "delivered " + std::to_string(clock->now().time_since_epoch().count()) + ".1 1";
-  store->set_note(name, "1 0 0");
-  (void)worker->extend(tokens, 30s);
-  CHECK_FALSE(worker->write_deferred());
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a relay that gains partitions does not read its own delivery records again") {
-  record_two();
-  const Connection other = worker_of("b");
-  (void)other->claim(up_to(1));
-  clock->advance(1s);
-  (void)take();
-  relays.at("b").resign(*store);
-  clock->advance(1s);
-  meddling.fail(Call::note);
-  CHECK_NOTHROW(take());
-}
-
-TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record with a damaged fingerprint marks no row as delivered") {
-  record_two();
-  const std::string name = store->services().write_once_table()->note_names("delivered ").at(0);
-  store->set_note(name, store->note(name).value() + "!");
-  CHECK_FALSE(recorded_delivery(*store, get("e1")));
 }
 
 TEST_CASE_METHOD(WithoutClaims,

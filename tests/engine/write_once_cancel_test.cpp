@@ -20,7 +20,7 @@ std::vector<std::string> refused_numbers(const ChangeResult& result) {
 
 TEST_CASE_METHOD(WriteOnceCancel,
                  "write-once: the store knows which events were cancelled after their delivery had begun") {
-  start_busy(GENERATE(0U, 100U));
+  start_busy();
   append({"delivered", "failed", "hanging", "waiting"});
   const std::vector<Event> taken = take(up_to(4));
   for (const Event& event : taken) cancel(event.event_no);
@@ -29,10 +29,9 @@ TEST_CASE_METHOD(WriteOnceCancel,
   CHECK(is_late("failed"));
   clock->advance(2s);
   const bool is_released_first = GENERATE(true, false);
-  if (!is_released_first) (void)worker->write_deferred();
+  if (!is_released_first) worker->claim_slow_events();
   CHECK(settle(outcome(taken.at(3), Command::release)) == SettleStatus::applied);
-  (void)worker->write_deferred();
-  CHECK(unwritten() == 0);
+  worker->claim_slow_events();
   CHECK(is_late("delivered"));
   CHECK(is_late("hanging"));
   CHECK_FALSE(is_late("waiting"));
@@ -54,7 +53,7 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(WriteOnceCancel, "cancel reports events that a write-once relay is already delivering as too late") {
-  start_busy(100);
+  start_busy();
   append({"delivered", "hanging", "waiting", "unread"});
   const std::vector<Event> taken = take(up_to(3));
   ChangeRequest request;
@@ -63,7 +62,7 @@ TEST_CASE_METHOD(WriteOnceCancel, "cancel reports events that a write-once relay
     if (changed < 4) return;
     clock->advance(2s);
     (void)settle(outcome(taken.at(2), Command::release));
-    (void)worker->write_deferred();
+    worker->claim_slow_events();
     (void)settle(outcome(taken.at(0), Command::succeed));
   };
   const ChangeResult result = cancel_events(*store, request);
@@ -78,10 +77,13 @@ TEST_CASE_METHOD(WriteOnceCancel, "cancel does not wait for a write-once relay t
   } else {
     append({"e"});
   }
-  // After a wait, the records would be written once more.
-  const ChangeRequest request{.progress = [&](std::size_t) { store->set_note("delivered 1.1 1", "damaged"); }};
-  CHECK(cancel_events(*store, request).changed == 1);
-  CHECK(unwritten() == 1);
+  // After a wait, the list of late cancels would be read.
+  const ChangeRequest request{.progress = [&](std::size_t) {
+    store->set_note("late cancels", std::to_string(get("e").id) + ':' + std::to_string(fingerprint_of_number("e")));
+  }};
+  const ChangeResult result = cancel_events(*store, request);
+  CHECK(result.changed == 1);
+  CHECK(result.refused.empty());
 }
 
 TEST_CASE_METHOD(Subscribing, "cancel reports a subscription delivery that is already in flight as too late") {

@@ -36,7 +36,7 @@ TEST_CASE_METHOD(WriteOnceCost,
   CHECK(seen.calls["extend"] == 0);
   CHECK(log.empty());
   seen.calls.clear();
-  CHECK_FALSE(worker->write_deferred());
+  worker->claim_slow_events();
   seen.calls.erase("now");
   CHECK(seen.calls.empty());
 }
@@ -82,16 +82,6 @@ TEST_CASE_METHOD(WriteOnceCost, "write-once: a worker that asks for no partition
   request.partitions = {0};
   forbid({Call::claim});
   CHECK(take(request).empty());
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: checking whether an event was delivered reads no delivery record of later events") {
-  append_delayed("earlier", 1h);
-  record_two();
-  Event earlier = get("earlier");
-  earlier.next_retry_time.reset();
-  meddling.fail(Call::note);
-  CHECK_FALSE(recorded_delivery(*connect(), earlier));
 }
 
 TEST_CASE_METHOD(WithoutClaims, "write-once: a store that does not support the mode is used unwrapped") {

@@ -1,5 +1,5 @@
-// Write-once delivery on a store that fails in the middle of a call, and delivery records that are damaged or left
-// over.
+// Write-once delivery on a store that fails in the middle of a call, and the delivery records that relays of 0.6.0
+// have left.
 
 #include "engine/write_once_fixture.hpp"
 #include "waybill/detail/store_services.hpp"
@@ -77,164 +77,77 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a full disk does not make a relay repeat events that are recorded as delivered") {
-  record_two();
-  clock->advance(20s);
+                 "write-once: a full disk does not make a relay repeat the events of a delivery record") {
+  start_with_record();
   meddling.fail(Call::replace_note, ErrorCode::full);
   CHECK_THROWS_AS(take(), StorageError);
   CHECK(deliver_all(*worker) == Names{"e3"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record is kept if updating its rows or erasing it fails") {
-  record_two();
-  meddling.fail(GENERATE(Call::complete, Call::erase));
-  CHECK_THROWS_AS(worker->write_deferred(), StorageError);
-  CHECK(unwritten() == 2);
+TEST_CASE_METHOD(WithoutClaims, "write-once: a delivery record is kept if any step of applying it fails") {
+  start_with_record();
+  meddling.fail(GENERATE(Call::names, Call::note, Call::complete, Call::erase));
+  CHECK_THROWS_AS(take(), StorageError);
+  CHECK(delivery_records(*store).size() == 1);
   CHECK(deliver_all(*worker) == Names{"e3"});
   CHECK(status_of("e1") == Status::succeeded);
-  CHECK(unwritten() == 0);
+  CHECK(delivery_records(*store).empty());
 }
 
-TEST_CASE_METHOD(WithoutClaims, "write-once: losing a delivery record repeats no event while its relay is running") {
-  record_two();
-  IWriteOnceTable& table = *store->services().write_once_table();
-  table.erase_notes(table.note_names("delivered "));
-  clock->advance(20s);
-  CHECK(deliver_all(*worker) == Names{"e3"});
-}
-
-TEST_CASE_METHOD(WithoutClaims, "write-once: two workers do not apply the same delivery record") {
-  record_two();
-  const Connection colleague = worker_of("a");
-  meddling.next[Call::complete] = [&] { REQUIRE_FALSE(colleague->write_deferred()); };
-  CHECK(worker->write_deferred());
-  CHECK(unwritten() == 0);
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a delivery record whose commit had an unknown outcome is erased in the end") {
-  start_busy(100);
-  append({"e1", "e2"});
-  const std::vector<Event> taken = take(up_to(2));
-  meddling.fail(Call::note_saved, ErrorCode::outcome_unknown);
-  CHECK_THROWS_AS(worker->settle(successes(taken)), StorageError);
-  REQUIRE(take().empty());  // The relay has caught up, so the second try writes the rows.
-  CHECK(worker->settle(successes(taken)) == Statuses(2, SettleStatus::applied));
-  REQUIRE(unwritten() == 2);
-  clock->advance(61s);
-  CHECK(deliver_all(*worker).empty());
-  CHECK(unwritten() == 0);
+TEST_CASE_METHOD(WithoutClaims, "write-once: a relay that takes over partitions repeats nothing of their records") {
+  start_busy();
+  const Connection heir = take_over();
+  std::vector<Event> recorded;
+  for (int number = 0; number < 2500; ++number) {
+    append(make_event("r" + std::to_string(number)));
+    recorded.push_back(get("r" + std::to_string(number)));
+    if (recorded.size() == 500) leave_delivery_record(*store, std::exchange(recorded, {}), clock->now());
+  }
+  append({"new"});
+  ClaimRequest request = up_to(100);
+  request.newest_first = GENERATE(false, true);  // That is a usual claim.
+  CHECK(deliver_all(*heir, request) == Names{"new"});
+  CHECK(store->backlog().depth() == 0);
+  CHECK(delivery_records(*store).empty());
 }
 
 TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: rows are updated at the latest one lease after their delivery, even during a burst") {
-  record_two();
-  append({"e4", "e5"});
-  const std::vector<Event> taken = take(up_to(2));
-  clock->advance(30s);
-  CHECK(worker->settle(successes(taken)) == Statuses(2, SettleStatus::applied));
-  CHECK(status_of("e1") == Status::succeeded);
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: only the locked rows of delivered events are updated late, and a crash repeats none") {
-  record_two();
+                 "write-once: a locked row of a delivery record is not sent again, and is written later") {
+  start_with_record();
   meddling.locked = {get("e2").id};
-  CHECK(worker->write_deferred());
+  CHECK(deliver_all(*worker) == Names{"e3"});
   CHECK(status_of("e1") == Status::succeeded);
-  CHECK(unwritten() == 1);
-  CHECK_FALSE(worker->write_deferred());
-  clock->advance(500ms);
-  CHECK(worker->write_deferred());
-  CHECK(unwritten() == 1);
+  append({"e4"});
+  CHECK(deliver_all(*worker) == Names{"e4"});
+  CHECK(worker->claim(up_to(100)).rescan_in == Duration{500ms});
+  CHECK(delivery_records(*store).size() == 1);
   meddling.locked.clear();
-  clock->advance(31s);
-  CHECK(deliver_all(*worker_of("b")) == Names{"e3"});
+  meddling.is_list_incomplete = GENERATE(false, true);
+  CHECK(deliver_all(*worker).empty());
+  clock->advance(500ms);
+  CHECK(deliver_all(*worker).empty());
   CHECK(status_of("e2") == Status::succeeded);
+  CHECK(delivery_records(*store).empty());
 }
 
 TEST_CASE_METHOD(WithoutClaims,
                  "write-once: a delivery record that shrinks while a new relay reads it repeats no event") {
-  record_two();
-  clock->advance(31s);
-  meddling.locked = {get("e2").id};
+  const std::string name = start_with_record();
   meddling.next[Call::note] = [&] {
-    REQUIRE(worker->write_deferred());
-    meddling.locked.clear();
+    REQUIRE(store->settle(successes(store->claim(up_to(1)).events)) == Statuses{SettleStatus::applied});
+    leave_delivery_record(*store, {get("e2")}, clock->now());
+    store->services().write_once_table()->erase_notes({&name, 1});
   };
-  CHECK(deliver_all(*worker_of("b")) == Names{"e3"});
-}
-
-TEST_CASE_METHOD(WithoutClaims, "write-once: applying the delivery records at shutdown reports how many are left") {
-  record_two();
-  const Connection plain = connect();
-  CHECK(write_recorded(*plain, [] { return false; }) == 1);
-  CHECK(unwritten() == 2);
-  meddling.locked = {get("e1").id};
-  CHECK(write_recorded(*plain) == 1);
-  CHECK(unwritten() == 1);
-  meddling.locked.clear();
-  CHECK(write_recorded(*plain) == 0);
-  CHECK(status_of("e1") == Status::succeeded);
-}
-
-TEST_CASE_METHOD(WithoutClaims, "write-once: a malformed delivery record is erased, and marks no row as delivered") {
-  record_two();
-  const std::string name = store->services().write_once_table()->note_names("delivered ").at(0);
-  const std::string text = store->note(name).value();
-  const std::size_t last = text.rfind(' ') + 1;
-  const auto with = [&](std::size_t at, const char* more) { return std::string(text).insert(at, more); };
-  // These are another format, a bad time, four bad distances between ids, and one event too many.
-  const std::string damaged =
-      GENERATE_REF(as<std::string>{}, "2" + text.substr(1), with(2, "x"), with(last, "1!:"), with(last, "0:"),
-                   with(last, "-1:"), with(last, "1y2p0ij32e8e7:"), text + " 1");
-  INFO(damaged);
-  store->set_note(name, damaged);
-  CHECK_FALSE(recorded_delivery(*store, get("e1")));
-  CHECK(write_recorded(*store) == 0);
-  CHECK(status_of("e1") == Status::pending);
-  CHECK_FALSE(store->note(name));
+  CHECK(deliver_all(*worker) == Names{"e3"});
 }
 
 TEST_CASE_METHOD(WithoutClaims,
                  "write-once: a metadata entry whose name only resembles a delivery record's is left alone") {
   const std::string name = GENERATE(as<std::string>{}, "delivered x.1 1", "delivered 1.x 1", "delivered 1.1 1x");
   store->set_note(name, "by a person");
-  CHECK_FALSE(count_unwritten(*store).oldest);
-  CHECK(write_recorded(*store) == 0);
+  start_with_record();
+  CHECK(deliver_all(*worker) == Names{"e3"});
   CHECK(store->note(name) == "by a person");
-}
-
-TEST_CASE_METHOD(
-    WithoutClaims,
-    "write-once: a delivery record does not apply to a cancelled row, or to another event with the same id") {
-  record_two();
-  Event other = get("e1");
-  REQUIRE(recorded_delivery(*store, other) == clock->now());
-  SECTION("another event has the id") { other.event_no = "another"; }
-  SECTION("the row is cancelled") { other.publish_status = Status::cancelled; }
-  CHECK_FALSE(recorded_delivery(*store, other));
-}
-
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: the age of the deferred row updates is that of the oldest delivery record") {
-  record_two();
-  const Timestamp first = clock->now();
-  clock->advance(1s);
-  (void)worker->settle(successes(take(up_to(1))));
-  CHECK(unwritten() == 3);
-  CHECK(count_unwritten(*store).oldest == first);
-}
-
-TEST_CASE_METHOD(
-    WithoutClaims,
-    "write-once: a user who may not read metadata sees no delivery records, but other errors are reported") {
-  record_two();
-  const Connection plain = connect();
-  meddling.fail(Call::names, ErrorCode::denied);
-  CHECK(count_unwritten(*plain).events == 0);
-  meddling.fail(Call::names, ErrorCode::unavailable);
-  CHECK_THROWS_AS(count_unwritten(*plain), StorageError);
 }
 
 }  // namespace

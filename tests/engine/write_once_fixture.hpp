@@ -7,6 +7,7 @@
 #include <set>
 
 #include "engine/engine_fixture.hpp"
+#include "support/delivery_records.hpp"
 #include "support/forwarding_services.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/write_once_table.hpp"
@@ -17,7 +18,7 @@ namespace waybill::test {
 
 /// What other programs and the server do to the connections of a test.
 struct Meddling {
-  enum class Call { claim, settle, note, set_note, note_saved, replace_note, list, read, complete, names, erase };
+  enum class Call { claim, settle, note, replace_note, list, read, complete, names, erase };
 
   /// Runs what waits for this call, once.
   void reach(Call call) {
@@ -62,11 +63,6 @@ class MeddledRepository final : public ForwardingServices, private IWriteOnceTab
   std::optional<std::string> note(std::string_view name) override {
     if (name.starts_with("delivered ")) meddling_.reach(Call::note);
     return inner_->note(name);
-  }
-  void set_note(std::string_view name, std::string_view value) override {
-    meddling_.reach(Call::set_note);
-    inner_->set_note(name, value);
-    meddling_.reach(Call::note_saved);
   }
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
     meddling_.reach(Call::replace_note);
@@ -122,15 +118,14 @@ class WithoutClaims : public Engine {
 
   Connection connect() { return std::make_unique<MeddledRepository>(make_memory_repository(database), meddling); }
   /// Opens a worker of the relay with this name, which is started if it is new.
-  Connection worker_of(const std::string& owner, std::size_t most_unwritten = 0) {
+  Connection worker_of(const std::string& owner) {
     const WriteOnceOptions given{.owner = owner,
-                                 .most_unwritten = most_unwritten,
                                  .log = [this](LogLevel, std::string_view line) { log.emplace_back(line); }};
     return relays.try_emplace(owner, given).first->second.wrap(connect());
   }
   /// Starts a relay that has delivered a full batch as usual, so that it goes on without claims.
-  void start_busy(std::size_t most_unwritten = 0) {
-    worker = worker_of("a", most_unwritten);
+  void start_busy() {
+    worker = worker_of("a");
     append({"first1", "first2"});
     REQUIRE(deliver_all(*worker, up_to(2)).size() == 2);
   }
@@ -148,12 +143,11 @@ class WithoutClaims : public Engine {
     worker = take_over();
     REQUIRE(take().empty());
   }
-  /// Leaves e1 and e2 in a delivery record, and e3 undelivered.
-  void record_two() {
-    start_busy(100);
+  /// Leaves e1 and e2 in a delivery record, and e3 undelivered. Then it starts a relay. Returns the record's name.
+  std::string start_with_record() {
     append({"e1", "e2", "e3"});
-    REQUIRE(worker->settle(successes(take(up_to(2)))) == Statuses(2, SettleStatus::applied));
-    REQUIRE(unwritten() == 2);
+    worker = worker_of("a");
+    return leave_delivery_record(*store, {get("e1"), get("e2")}, clock->now());
   }
   void append_to(const std::string& aggregate, std::initializer_list<const char*> numbers) {
     for (const char* number : numbers) append(make_event(number, "orders", aggregate));
@@ -199,11 +193,11 @@ class WithoutClaims : public Engine {
     for (const Event& event : events) all.push_back(event.event_no);
     return all;
   }
-  /// Delivers all that it gets until nothing is left to claim or to write.
+  /// Delivers all that it gets until nothing is left to claim.
   static Names deliver_all(IEventRepository& relay, const ClaimRequest& request = up_to(100)) {
     Names all;
     ClaimResult claimed = relay.claim(request);
-    for (int round = 0; !claimed.events.empty() || claimed.more || relay.write_deferred(); ++round) {
+    for (int round = 0; !claimed.events.empty() || claimed.more; ++round) {
       REQUIRE(round < 100);
       for (const Event& event : claimed.events) all.push_back(event.event_no);
       claimed = relay.exchange(successes(claimed.events), request).claimed;
@@ -211,7 +205,6 @@ class WithoutClaims : public Engine {
     return all;
   }
   Status status_of(const std::string& number) { return get(number).publish_status; }
-  std::uint64_t unwritten() { return count_unwritten(*store).events; }
 
   Meddling meddling;
   std::map<std::string, WriteOnce> relays;

@@ -28,7 +28,7 @@ TEST_CASE_METHOD(WithoutClaims,
   Observation seen;
   worker = WriteOnce({.owner = "a"}).wrap(std::make_unique<ObservedStore>(connect(), seen));
   seen.calls.clear();
-  CHECK_FALSE(worker->write_deferred());
+  worker->claim_slow_events();
   CHECK(seen.calls.empty());
 }
 
@@ -61,7 +61,7 @@ TEST_CASE_METHOD(CountedWithoutClaims,
   int reads = 0;
   meddling.edit_rows = [&](UnclaimedEvents&) { ++reads; };
   clock->advance(2s);
-  worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(status_of("e1") == Status::in_progress);
   CHECK(reads == 1);
 }
@@ -72,7 +72,7 @@ TEST_CASE_METHOD(CountedWithoutClaims,
   const std::vector<Event> events = take();
   give_back_during(Call::claim, events.at(0));
   clock->advance(2s);
-  worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(status_of("e1") == Status::in_progress);  // Its lease runs out, as after a crash.
   CHECK(settle(outcome(events.at(1), Command::succeed)) == SettleStatus::applied);
   CHECK(status_of("e2") == Status::succeeded);

@@ -57,21 +57,49 @@ TEST_CASE_METHOD(WithoutClaims,
   CHECK(get("e").retry_count == 0);
 }
 
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a delivered event whose row is locked blocks nothing, and its row is updated later") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: a delivered event whose row is locked holds up only its own aggregate") {
   start_busy();
   append_to("x", {"x1", "x2"});
+  append({"other"});
   const Event head = take(in_order(1)).at(0);
   meddling.locked = {head.id};
-  CHECK(settle(outcome(head, Command::succeed)) == SettleStatus::applied);
-  CHECK(deliver_all(*worker, in_order()) == Names{"x2"});
-  CHECK(unwritten() == 1);
-  CHECK(worker->claim(in_order()).rescan_in == Duration{500ms});
+  CHECK(settle(outcome(head, Command::succeed)) == SettleStatus::locked);
+  CHECK(deliver_all(*worker, in_order()) == Names{"other"});
+  CHECK(settle(outcome(head, Command::succeed)) == SettleStatus::locked);
   meddling.locked.clear();
-  clock->advance(500ms);
-  CHECK(worker->write_deferred());
+  CHECK(settle(outcome(head, Command::succeed)) == SettleStatus::applied);
   CHECK(status_of("x1") == Status::succeeded);
-  CHECK(unwritten() == 0);
+  CHECK(deliver_all(*worker, in_order()) == Names{"x2"});
+}
+
+TEST_CASE_METHOD(WithoutClaims, "write-once: the partition of a locked row is served while another relay joins") {
+  start_busy();
+  for (int number = 0; number < 8; ++number)
+    append(make_event("old" + std::to_string(number), "orders", std::to_string(number)));
+  const std::vector<Event> taken = take();
+  for (const Event& event : taken) meddling.locked.insert(event.id);
+  REQUIRE(worker->settle(successes(taken)) == Statuses(8, SettleStatus::locked));
+  const Connection newcomer = worker_of("b");
+  for (IEventRepository* one : {newcomer.get(), worker.get(), newcomer.get()}) {
+    clock->advance(300ms);
+    REQUIRE(one->claim(up_to(100)).events.empty());
+  }
+  for (int number = 0; number < 8; ++number)
+    append(make_event("new" + std::to_string(number), "orders", std::to_string(number)));
+  CHECK(deliver_all(*newcomer).empty());
+  CHECK(deliver_all(*worker).size() == 8);
+}
+
+TEST_CASE_METHOD(WithoutClaims,
+                 "write-once: with very many locked rows, a relay claims, and so passes over further ones") {
+  start_busy();
+  for (int number = 0; number < 1000; ++number) append(make_event("e" + std::to_string(number)));
+  const std::vector<Event> taken = take(up_to(1000));
+  for (const Event& event : taken) meddling.locked.insert(event.id);
+  REQUIRE(worker->settle(successes(taken)) == Statuses(1000, SettleStatus::locked));
+  append({"next"});
+  CHECK(names(take(up_to(1001))) == Names{"next"});
+  CHECK(status_of("next") == Status::in_progress);
 }
 
 TEST_CASE_METHOD(WithoutClaims, "after a crash, an event whose row is locked is not overtaken in its aggregate") {
@@ -306,7 +334,7 @@ TEST_CASE_METHOD(WithoutClaims,
 
 TEST_CASE_METHOD(WithoutClaims,
                  "write-once: a delivered event that was cancelled before its row was updated is logged") {
-  start_busy(GENERATE(0U, 100U));
+  start_busy();
   append({"e1", "e2"});
   const std::vector<Event> taken = take(up_to(2));
   cancel("e1");
@@ -317,15 +345,12 @@ TEST_CASE_METHOD(WithoutClaims,
 
 TEST_CASE_METHOD(WithoutClaims,
                  "write-once: falling back to normal claims repeats no event that is in flight or delivered") {
-  start_busy(100);
+  start_busy();
   append({"e1", "e2", "e3"});
   const std::vector<Event> under_way = take(up_to(2));
-  const bool is_recorded = GENERATE(false, true);
-  if (is_recorded) (void)worker->settle(successes(under_way));
+  if (GENERATE(false, true)) (void)worker->settle(successes(under_way));
   meddling.is_list_incomplete = true;
   CHECK(take().empty());
-  if (is_recorded) CHECK(take().empty());
-  (void)worker->write_deferred();
   CHECK(names(take()) == Names{"e3"});
   CHECK(status_of("e3") == Status::in_progress);
   CHECK(take().empty());

@@ -23,7 +23,7 @@ class WriteOnceWindow : public WithoutClaims {
   /// Claims until the worker would sleep.
   ClaimResult claim_until_quiet() {
     ClaimResult result = worker->claim(in_order());
-    for (int round = 0; result.events.empty() && (worker->write_deferred() || result.more); ++round) {
+    for (int round = 0; result.events.empty() && result.more; ++round) {
       REQUIRE(round < 100);
       result = worker->claim(in_order());
     }
@@ -41,9 +41,9 @@ TEST_CASE_METHOD(WriteOnceWindow, "write-once: only a slow delivery's row is cla
   append({"quick"});
   const Event quick = take().at(0);
   clock->advance(990ms);
-  (void)worker_of("a")->write_deferred();
+  worker_of("a")->claim_slow_events();
   CHECK(status_of("slow") == Status::pending);
-  (void)worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(status_of("slow") == Status::in_progress);
   CHECK(status_of("quick") == Status::pending);
   CHECK(settle(outcome(quick, Command::succeed)) == SettleStatus::applied);
@@ -83,10 +83,10 @@ TEST_CASE_METHOD(WriteOnceWindow,
   REQUIRE(idle->claim(up_to(100)).events.empty());
   clock->advance(1s);
   gates[0]->set_slow(true);
-  (void)worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(holds_partitions());  // Its other route is quick.
   gates[1]->set_paused(true);
-  SECTION("it writes what it has put off") { (void)worker->write_deferred(); }
+  SECTION("it claims its slow events") { worker->claim_slow_events(); }
   SECTION("it settles") { CHECK(settle(outcome(jobs.at(0), Command::succeed)) == SettleStatus::applied); }
   CHECK(names(idle->claim(up_to(100)).events) == Names{"job4"});
   CHECK(worker->extend(std::vector{token_of(jobs.at(1))}, 30s) == Statuses{SettleStatus::applied});
@@ -101,11 +101,11 @@ TEST_CASE_METHOD(
   const Event event = take().at(0);
   meddling.locked = {event.id};
   slow_down();
-  (void)worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(holds_partitions());
   meddling.locked.clear();
   cancel("e");
-  (void)worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(worker->extend(std::vector{token_of(event)}, 30s) == Statuses{SettleStatus::applied});
   CHECK_FALSE(holds_partitions());
   CHECK(settle(outcome(event, Command::succeed)) == SettleStatus::applied);
@@ -118,7 +118,7 @@ TEST_CASE_METHOD(WriteOnceWindow,
   const Event event = take().at(0);
   REQUIRE(store->claim(up_to(1)).events.size() == 1);
   clock->advance(2s);
-  (void)worker->write_deferred();
+  worker->claim_slow_events();
   CHECK(settle(outcome(event, Command::succeed)) == SettleStatus::applied);
   CHECK(status_of("e") == Status::succeeded);
 }

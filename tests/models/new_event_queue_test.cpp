@@ -20,11 +20,6 @@ class ChoosingRelay {
     request_.ordering = dice.percent(75) ? Ordering::aggregate : Ordering::none;
     request_.dead_head = dice.one_of({DeadHead::block, DeadHead::skip});
     if (dice.percent(40)) listed_.bits = dice.next() | dice.next();
-    if (!has_long_write_) return;
-    write_once::DeliveryRecord others(12'000);
-    for (std::size_t at = 0; at < others.size(); ++at) others[at].id = 1'000'000 + 2 * static_cast<Id>(at);
-    work_.unwritten.add(others);
-    (void)work_.unwritten.begin_write(now());
   }
 
   void play() {
@@ -32,8 +27,7 @@ class ChoosingRelay {
     if (what < 25) return append();
     if (what < 50) return choose_from_any_list();
     if (what < 65) return choose_from_new_list();
-    if (what < 85) return settle_some();
-    if (what < 89) return write_rows();
+    if (what < 89) return settle_some();
     if (what < 92) return memory_.cancel(dice_.between(1, 2 * memory_.appended + 1));
     if (what < 95) return finish_by_claim();
     memory_.clock->advance(dice_.one_of<Duration>({300ms, 2s, 20s}));
@@ -70,14 +64,12 @@ class ChoosingRelay {
   /// The plain rule. It goes through all rows, and takes each new event that is the request's and waits for no other.
   /// With `only`, it takes no others than those.
   Ids plain_choice(const ClaimRequest& request, const Ids* only = nullptr) {
-    const Ids unwritten = work_.unwritten.ids();
     std::set<std::string> waiting;
     ByteBudget budget(request.max_bytes);
     Ids taken;
     for (const Event& row : all_events(*memory_.store)) {
       const bool is_in_flight = work_.in_flight_events.contains(row.id);
-      const bool is_delivered = std::binary_search(unwritten.begin(), unwritten.end(), row.id);
-      if (!is_in_flight && (is_final(row.publish_status) || is_delivered)) continue;
+      if (!is_in_flight && is_final(row.publish_status)) continue;
       const std::string aggregate = row.aggregate_type + '/' + row.aggregate_id;
       const auto takes = [&](const RouteFilter* routes) { return accepts(*routes, row.publish_channel, row.topic); };
       const auto& claims = work_.running_store_claims;
@@ -112,7 +104,7 @@ class ChoosingRelay {
 
   void choose_from_new_list() {
     const ClaimRequest request = random_request();
-    !has_long_write_&& dice_.percent(50) ? queue_.mark_stale() : queue_.discard_list();
+    dice_.percent(50) ? queue_.mark_stale() : queue_.discard_list();
     const write_once::ChosenEvents choice = queue_.choose(*memory_.store, request, listed_, work_, now());
     REQUIRE(choice.has_refreshed_list);
     REQUIRE(ids_of(choice.events) == plain_choice(request));
@@ -133,13 +125,12 @@ class ChoosingRelay {
       if (dice_.percent(30)) continue;
       work_.in_flight_events.erase(id);
       if (dice_.percent(85)) {
-        work_.unwritten.add({flight.completion});
+        (void)memory_.store->services().write_once_table()->complete({&flight.completion, 1}, false);
         continue;
       }
       if (dice_.percent(50)) fail(id);
       queue_.give_back(id, flight.keys);
     }
-    if (dice_.percent(40)) write_rows();
   }
 
   void fail(Id id) {
@@ -161,17 +152,9 @@ class ChoosingRelay {
     queue_.mark_stale();
   }
 
-  void write_rows() {
-    const std::vector<const write_once::DeliveryRecord*> records = work_.unwritten.begin_write(now());
-    auto written = write_once::write_rows_of_records(*memory_.store, records, false);
-    work_.unwritten.end_write(records, &written.locked_records, now());
-  }
-
   [[nodiscard]] Timestamp now() const { return memory_.clock->now(); }
 
   Dice& dice_;
-  /// Another worker is writing so many rows that a new list costs too much, and the old one must do for seconds.
-  const bool has_long_write_{dice_.percent(25)};
   MemoryStore memory_;
   ClaimRequest request_{claim_request()};
   Partitions listed_;

@@ -157,7 +157,6 @@ TEST_CASE_METHOD(OnPrivateServers, "a write-once relay delivers ids from 2^63 to
   (void)append(*relay, make_event("low"));
   (void)append(*relay, make_event("high"));
   value("UPDATE biz_outbox_event SET id = 14411518807585587201 WHERE event_no = 'high'");
-  while (relay->write_deferred()) continue;
   CHECK(succeed_with_all(*relay) == Numbers{"low", "high"});
 }
 

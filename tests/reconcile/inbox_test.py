@@ -4,7 +4,7 @@ import os
 import unittest
 
 from outbox import WithOutbox, drain, hours_ago
-from testkit import Receiver, Session, changed, kind_of, sql, unique_name, waybill
+from testkit import Receiver, changed, kind_of, sql, unique_name, waybill
 
 FOREVER = ("--kept-for", "forever")
 
@@ -219,22 +219,7 @@ class Sqlite(Cases):
         self.assertIn("only delivered", self.refusal(*self.other_side, "--send-again", "--include-undelivered"))
 
 
-class OnServer(Cases):
-    def test_a_write_once_event_counts_as_delivered_before_its_row_is_updated(self) -> None:
-        self.init()
-        numbers = [f"E{number}" for number in range(20)]
-        self.put(*numbers)
-        self.handle(*numbers[:-1])
-        with Session(self.shop) as locker:
-            locker.each("BEGIN", "SELECT id FROM biz_outbox_event WHERE id = 20 FOR UPDATE")
-            self.assertEqual(drain(self.store, "--write-once", "--batch", "5"), numbers)
-        self.assertEqual(sql(self.shop, "SELECT publish_status FROM biz_outbox_event WHERE id = 20"), [(0,)])
-        self.expect("missing", ["E19"], *FOREVER, arrived=19)
-        self.expect("missing", ["E19"], *FOREVER, "--send-again", arrived=19, sent_again=1)
-        self.assertEqual(drain(self.store), ["E19"])
-
-
-class Postgres(OnServer):
+class Postgres(Cases):
     time_type = "timestamptz"
 
     @classmethod
@@ -251,7 +236,7 @@ class Postgres(OnServer):
         return changed(self.inbox, user=f"{name}:secret")
 
 
-class Mariadb(OnServer):
+class Mariadb(Cases):
     time_type = "DATETIME(6)"
     table_options = "CHARSET=utf8mb4"
 

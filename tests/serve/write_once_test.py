@@ -1,4 +1,4 @@
-"""What operators see of `relay --write-once`: relays that conflict, and events whose rows are not written yet."""
+"""What operators see of `relay --write-once`: relays that conflict, and the delivery records of release 0.6.0."""
 
 import contextlib
 import json
@@ -11,7 +11,6 @@ from server import WAYBILL, Receiver, stop
 from testkit import run
 from world import World, event, eventually
 
-LONG_AGO = "2020-01-01T00:00:00Z"
 SENT = 1_600_000_000_000_000  # microseconds
 
 
@@ -96,64 +95,22 @@ class Relays(WriteOnceTest):
         self.assertEqual(sum(told in line for line in self.warnings("once")), 1)
 
 
-class Unwritten(WriteOnceTest):
+class DeliveryRecords(WriteOnceTest):
     def record(self, first_id, numbers):
-        """Leaves a delivery record, as a relay does that is stopped in a burst."""
+        """Leaves a delivery record, as a relay of 0.6.0 does that is stopped in a burst."""
         value = f"1 {SENT} {first_id}:" + " ".join(fingerprint(event(n)["event_no"]) for n in numbers)
         with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as database, database:
             database.execute("INSERT INTO waybill_note (name, value) VALUES (?, ?)",
                              (f"delivered {SENT}.{first_id} {len(numbers)}", value))
 
-    def setUp(self):
-        super().setUp()
-        self.say("relay", "--drain", "--to", "stdout:")
-        self.world.put([event(n, n, create_time=LONG_AGO) for n in range(1, 6)])
-
-    def figures(self):
-        stats = self.world.stats()
-        return stats["by_status"]["pending"], stats.get("unwritten"), stats["backlog"], stats["routes"][0]["backlog"]
-
-    def test_delivered_events_whose_rows_are_not_yet_updated_do_not_count_as_backlog(self):
-        self.assertEqual(self.figures(), (5, None, 5, 5))
-        self.assertNotIn("unwritten", self.say("stats"))
-        self.record(1, [1, 2])
-        self.record(3, [3, 4, 5])
-        self.assertEqual((self.figures(), self.problems()), ((5, 5, 0, 0), []))
-        self.assertIsNone(self.world.stats()["oldest_pending_age_s"])
-        self.assertRegex(self.say("stats"), r"unwritten +5 ")
-        self.assertIn("backlog 0, oldest 0s", self.say("check", "--backlog-warn", "1"))
-        self.assertIn("5 delivered but not yet written", self.say("doctor"))
-
-        self.world.put([event(6)])
-        self.assertEqual((self.figures(), self.problems()), ((6, 5, 1, 1), [("no_relay", "")]))
-        self.assertLess(self.world.stats()["oldest_pending_age_s"], 3600)
-        self.assertIn("WAYBILL WARNING - backlog 1,", self.say("check", status=1))
-        self.assertEqual(len(self.say("relay", "--drain", "--to", "stdout:").splitlines()), 1)
-        self.assertEqual(self.figures(), (0, None, 0, 0))
-
-    def test_check_reports_an_old_undelivered_event_with_a_lower_id_than_the_write_once_deliveries(self):
-        self.record(2, [2, 3, 4, 5])
-        self.world.put([event(6)])
-        self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
-
-    def test_check_reports_an_old_undelivered_event_with_a_higher_id_than_the_write_once_deliveries(self):
-        self.record(1, [1, 2, 3, 4])
-        self.world.put([event(6)])
-        self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
-
-    def test_show_the_api_and_metrics_report_delivered_events_whose_rows_are_not_yet_updated(self):
-        self.record(1, [1, 2])
-        written, waiting = event(2)["event_no"], event(3)["event_no"]
-        self.assertRegex(self.say("show", written), r"\ndelivered at 2020-09-13.*; its row is not written yet")
-        self.assertIn("pending: due now", self.say("show", waiting))
-        time = json.loads(self.say("show", written, "--json"))["recorded_delivery"]
-        self.world.serve()
-        self.assertEqual(self.world.get(f"events/{written}")["recorded_delivery"], time)
-        self.assertNotIn("recorded_delivery", self.world.get(f"events/{waiting}"))
-        self.assertEqual(self.world.get("stats")["unwritten"], 2)
-        metrics = self.world.metrics()
-        for line in ("waybill_unwritten_events 2", "waybill_backlog_events 3"):
-            self.assertIn(f"\n{line}\n", metrics)
+    def test_no_kind_of_relay_repeats_their_events(self):
+        for first, flag in (1, "--write-once"), (7, "--write-once=false"):
+            self.world.put([event(n) for n in range(first, first + 6)])
+            self.record(first, [first, first + 1])
+            self.record(first + 2, range(first + 2, first + 5))
+            sent = self.say("relay", "--drain", "--to", "stdout:", flag).splitlines()
+            self.assertEqual([json.loads(line)["id"] for line in sent], [event(first + 5)["event_no"]])
+            self.assertEqual(self.world.stats()["by_status"]["succeeded"], first + 5)
 
 
 class FullBuffer(unittest.TestCase):

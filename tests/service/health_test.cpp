@@ -27,10 +27,6 @@ class Checking : public WatchedStore {
       clock->advance(1min);
     }
   }
-  /// Leaves a delivery record as a write-once relay does. Counting goes by the names of records alone.
-  void record_delivery(const std::string& first, int events) {
-    plain->set_note("delivered 1." + std::to_string(plain->find(first).value().id) + " " + std::to_string(events), "1");
-  }
 };
 
 SubscriptionStats waiting_since(const std::string& name, std::optional<Timestamp> oldest) {
@@ -124,31 +120,6 @@ TEST_CASE_METHOD(Checking, "metadata entries in an unknown format are read as no
   plain->set_note("waybill.source_losses", "[1]");
   CHECK_FALSE(saved_routes(*store).has_value());
   CHECK(read_losses(*store).empty());
-}
-
-TEST_CASE_METHOD(Checking, "events that write-once has delivered but not yet updated do not count as backlog") {
-  append_each_minute(3);
-  CHECK(count_store(*store).backlog.oldest == kNow);
-  record_delivery("e1", 2);
-  CHECK(count_store(*store).backlog.pending == 1);
-  CHECK(count_store(*store).backlog.oldest == kNow + 2min);
-  record_delivery("e3", 1);
-  CHECK(count_store(*store).backlog.depth() == 0);
-  CHECK_FALSE(count_store(*store).backlog.oldest.has_value());
-}
-
-TEST_CASE_METHOD(Checking, "write-once delivery records never hide the age of an undelivered event") {
-  append_each_minute(4);
-  SECTION("before the records") { record_delivery("e2", 1); }
-  SECTION("between them") {
-    record_delivery("e1", 1);
-    record_delivery("e3", 2);
-  }
-  SECTION("before a damaged one without events") {
-    record_delivery("e1", 1);
-    record_delivery("e3", 0);
-  }
-  CHECK(count_store(*store).backlog.oldest <= kNow + 1min);
 }
 
 TEST_CASE("the longest wait names the subscription with the oldest backlog, unless the outbox's backlog is older") {

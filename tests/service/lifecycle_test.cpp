@@ -125,15 +125,6 @@ TEST_CASE_METHOD(Serving, "a service with only a source neither counts the backl
   CHECK(calls.count("write routes") == 0);
 }
 
-TEST_CASE_METHOD(Serving, "a write-once drain that has updated all its rows logs nothing about leftover work") {
-  options.write_once = true;
-  options.batch = 2;
-  append_numbered({"e1", "e2", "e3", "e4", "e5"});
-  drain();
-  CHECK(plain->backlog().depth() == 0);
-  CHECK(log.count("the next relay") == 0);
-}
-
 TEST_CASE_METHOD(Serving, "a relay without routes serves subscriptions, but is refused if the store has had routes") {
   subscribe("audit");
   serve_subscriptions();

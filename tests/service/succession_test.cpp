@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "service/service_fixture.hpp"
+#include "support/delivery_records.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -356,14 +357,14 @@ TEST_CASE_METHOD(Succession, "with --partitions, a write-once relay holds its pa
   CHECK(holds(holder()));
 }
 
-TEST_CASE_METHOD(WatchedStore, "a write-once delivery record for rows that others have finished hides no backlog") {
-  (void)plain->append(make_events("finished", 2));
-  REQUIRE(plain->cancel({}, "by others", 2) == 2);
-  (void)plain->append(make_events("waiting", 5));
-  plain->set_note("delivered 1.1 2", "");
-  plain->set_note("delivered 2.3 1", "");
-  const StoreCounts counts = count_store(*store, {});
-  CHECK(std::tuple(counts.unwritten, counts.backlog.depth()) == std::tuple(1U, 4U));
+TEST_CASE_METHOD(Succession, "a relay repeats no event of the delivery records that a relay of 0.6.0 has left") {
+  options.write_once = GENERATE(false, true);
+  (void)plain->append(make_events("e", 3));
+  leave_delivery_record(*plain, {plain->find("e1").value(), plain->find("e2").value()}, clock->now());
+  drain();
+  CHECK(delivered.count() == 1);
+  CHECK(plain->backlog().depth() == 0);
+  CHECK(delivery_records(*plain).empty());
 }
 
 }  // namespace waybill::test

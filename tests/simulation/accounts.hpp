@@ -43,9 +43,8 @@ struct Account {
       0};  ///< The last event of its aggregate that was taken while this one was scheduled for later.
 
   // The rest is for write-once, where the row does not tell who has an event or whether it was delivered.
-  bool acknowledged{false};     ///< Its destination has told a relay that it is delivered.
-  std::uint64_t secured_at{0};  ///< At this moment a relay whose lease was sound heard that its success is stored.
-  std::uint64_t ended_at{0};    ///< At this moment its row became final.
+  bool acknowledged{false};   ///< Its destination has told a relay that it is delivered.
+  std::uint64_t ended_at{0};  ///< At this moment its row became final.
 
   [[nodiscard]] bool dead() const { return status == Status::failed && (failures >= most_failures || !due); }
   [[nodiscard]] bool settled() const { return status == Status::succeeded || status == Status::cancelled; }

@@ -40,8 +40,7 @@ class Auditor {
   void expired(std::span<const ExpiredLease> leases, std::size_t limit, Timestamp now) const;
   /// `filter` names an event or asks for dead ones, no more.
   void requeued(const EventFilter& filter, std::size_t count, Timestamp now);
-  /// The store is asked which delivery records it has written first.
-  void cancelled(const EventFilter& filter, std::size_t count, IEventRepository& store, Timestamp now);
+  void cancelled(const EventFilter& filter, std::size_t count, Timestamp now);
   /// The application has asked for the time `due`, or else for a cancel.
   void changed_scheduled(const std::string& event_no, std::optional<Timestamp> due, ChangeAnswer answer, Timestamp now);
   /// The store is asked which ones went when it did not move all.
@@ -132,7 +131,6 @@ class Auditor {
   void check_handed_out(const Account& account, const std::set<std::int64_t>& taken, const Caller& caller,
                         std::uint64_t begun, Timestamp earliest) const;
   void complete(Account& account, Timestamp now);
-  void note_written(IEventRepository& store, Timestamp now);
   void purge(std::int64_t id);
 
   [[nodiscard]] bool is_blocked(const Account& account, const std::set<std::int64_t>& taken, Timestamp now) const;

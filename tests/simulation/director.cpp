@@ -10,7 +10,6 @@
 #include "waybill/rules.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/transports/store_origin.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill::simulation {
 namespace {
@@ -63,7 +62,6 @@ class Director {
     end_trouble();
     drain();
     drain_subscriptions();
-    if (scenario_.write_once) await_no_records();
     if (!scenario_.is_tuned() && !scenario_.has_faults()) await_recovery_of_views();
     for (RelayProcess& relay : relays_) relay.stop(true);
     await(5min, "shutdown", "a relay does not end", [this] {
@@ -261,12 +259,6 @@ class Director {
       if (world_.deliveries.is_dead(*owed)) (void)operator_.retry(true);
       rest(pause);
     }
-  }
-
-  // A record that stays would be counted as unwritten, and hold up replays, for as long as the relays run.
-  void await_no_records() {
-    await(scenario_.lease * 4 + 10s + scenario_.poll, "records", "a delivery record is left, and nobody writes it",
-          [this] { return count_unwritten(*world_.rows).events == 0; });
   }
 
   [[nodiscard]] std::vector<std::size_t> destinations_shown_as_down() const {

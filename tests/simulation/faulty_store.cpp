@@ -247,11 +247,10 @@ std::size_t FaultyStore::change(const EventFilter& filter, const EventChange& ch
       [&](std::size_t count, Timestamp now, bool) {
         world_.tell([&] { return (cancels ? "cancels " : "retries ") + std::to_string(count) + " events"; });
         if (cancels)
-          world_.auditor.cancelled(filter, count, *inner_, now);
+          world_.auditor.cancelled(filter, count, now);
         else
           world_.auditor.requeued(filter, count, now);
-      },
-      cancels && world_.scenario.write_once ? 0 : 1);  // The delivery records are written in transactions of their own.
+      });
 }
 
 ChangeAnswer FaultyStore::change_scheduled(const std::string& event_no, std::optional<Duration> delay) {
@@ -330,12 +329,7 @@ bool FaultyStore::replace_note(std::string_view name, std::string_view expected,
 }
 
 void FaultyStore::set_note(std::string_view name, std::string_view value) {
-  const auto watch = [&](bool heard) {
-    ++world_.commits;
-    if (!name.starts_with(notes::kDelivered)) return;
-    world_.history.count(heard ? "record saved" : "record saved, answer lost");
-    world_.tell([] { return "saves a delivery record"; });
-  };
+  const auto watch = [&](bool) { ++world_.commits; };
   meddle_with_write(
       "note", [&] { inner_->set_note(name, value); }, watch);
 }

@@ -65,8 +65,8 @@ TEST_CASE("every fault comes up in many histories, and breaks no promise", "[slo
   check_came_up(happened,
                 {"destination lost half-way", "frozen in a delivery", "killed in a delivery", "outcomes missing",
                  "relay frozen and woken", "sender broke", "slow delivery", "store busy", "transport broke"});
-  check_came_up(happened, {"cancelled by hand", "purged at once", "record saved, answer lost",
-                           "rows written, answer lost", "subscriptions written, answer lost"});
+  check_came_up(happened, {"cancelled by hand", "purged at once", "rows written, answer lost",
+                           "subscriptions written, answer lost"});
 }
 
 TEST_CASE("every trouble of receivers comes up in many histories, and breaks no further bound", "[slow]") {

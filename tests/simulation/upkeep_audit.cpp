@@ -30,8 +30,7 @@ void Auditor::requeued(const EventFilter& filter, std::size_t count, Timestamp n
   demand(count == expected, "operator", [&] { return "requeue says " + std::to_string(count) + " events"; });
 }
 
-void Auditor::cancelled(const EventFilter& filter, std::size_t count, IEventRepository& store, Timestamp now) {
-  if (scenario_.write_once) note_written(store, now);
+void Auditor::cancelled(const EventFilter& filter, std::size_t count, Timestamp now) {
   std::size_t expected = 0;
   for (auto& [id, account] : accounts_.all()) {
     const bool allowed = account.status == Status::pending || account.status == Status::failed;

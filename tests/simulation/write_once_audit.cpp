@@ -95,8 +95,6 @@ void Auditor::check_handed_out(const Account& account, const std::set<std::int64
   demand(scenario_.ordering == Ordering::none || accounts_.find_before(account, is_awaited) == nullptr, "order",
          about(account, " was handed out before an earlier one of its aggregate was delivered"));
   if (!is_sound_since(caller, begun)) return;
-  demand(account.secured_at == 0 || account.secured_at > begun, "repeated",
-         about(account, " was handed out again after its success was stored"));
   for (auto one = unclaimed_.lower_bound({account.id, 0, ""});
        one != unclaimed_.end() && std::get<0>(one->first) == account.id; ++one)
     demand(!is_sound_since(one->second.caller, one->second.since), "repeated",
@@ -153,10 +151,8 @@ void Auditor::handed_back(std::span<const Settlement> settlements, std::span<con
     const auto one = unclaimed_.extract(key_of(token));
     Account* account = accounts_.find(token.id);
     if (!one || account == nullptr || !is_sound_since(one.mapped().caller, one.mapped().since)) continue;
-    if (!is_new(*account) || account->claims >= token.version) continue;
-    demand(statuses[at] == SettleStatus::applied, "fencing",
-           about(*account, ": its success was refused, though the lease was sound and the row unchanged"));
-    account->secured_at = moment();
+    demand(!is_new(*account) || account->claims >= token.version, "fencing",
+           about(*account, ": its row was not written, though the lease was sound and the row unchanged"));
   }
 }
 
@@ -192,7 +188,6 @@ void Auditor::completed(std::span<const Completion> events, std::span<const Sett
   demand(statuses.size() == events.size(), "fencing", [] { return "not one answer for each completion"; });
   std::set<std::int64_t> written;
   for (std::size_t at = 0; at < events.size(); ++at) {
-    if (written.contains(events[at].id)) continue;  // Two records may name one event.
     Account* account = accounts_.find(events[at].id);
     const bool is_open = account != nullptr && is_new(*account) &&
                          events[at].fingerprint == fingerprint_of_number(account->given.event_no, account->claims);
@@ -205,17 +200,6 @@ void Auditor::completed(std::span<const Completion> events, std::span<const Sett
   }
   if (purges)
     for (const std::int64_t id : written) purge(id);
-}
-
-void Auditor::note_written(IEventRepository& store, Timestamp now) {
-  for (auto& [id, account] : accounts_.all()) {
-    if (!is_new(account) || !account.acknowledged) continue;
-    const std::optional<Event> row = store.find(account.given.event_no);
-    const bool is_written = row && row->publish_status == Status::succeeded;
-    demand(is_written || account.secured_at == 0, "operator",
-           about(account, " is in a delivery record, and a cancellation has not written that first"));
-    if (is_written) complete(account, now);
-  }
 }
 
 }  // namespace waybill::simulation

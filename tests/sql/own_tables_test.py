@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 import psycopg2
 from refused_rows import RefusedRows
 from testkit import Session, changed
+from true_rows import TrueRows
 from writers_ids import WritersIds
 
 COMMAND, DIALECT = sys.argv[1:3]
@@ -293,7 +294,7 @@ class OnSqlite(Store, OnEachDatabase):
         self.assertEqual(self.sql("SELECT consume_time > 7 FROM biz_event_inbox ORDER BY event_no"), [(0,), (1,)])
 
 
-class OnServer(Store):
+class OnServer(Store, TrueRows):
     tool, generated_key = "Hibernate", "BIGINT AUTO_INCREMENT PRIMARY KEY"
     server = None
 
@@ -389,7 +390,7 @@ class OnServer(Store):
         self.assertEqual(self.waybill("init", "--print-sql", "--dialect", kind).stdout, asked)
 
 
-class OnPostgres(Store, OnEachDatabase):
+class OnPostgres(Store, OnEachDatabase, TrueRows):
     tool, unique_key = "ORM", "uk_outbox_event_no"
     generated_key = "BIGSERIAL PRIMARY KEY"
 

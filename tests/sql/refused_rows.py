@@ -72,11 +72,17 @@ class RefusedRows:
             self.assertIn("row of event E3", self.findings()["refused-row"])
             self.sql(end)
 
-    def test_a_write_once_relay_sends_an_event_only_once_even_if_its_row_refuses_updates(self):
-        for end in self.each_refusal("NEW.event_no = 'E3'"):
-            self.assertEqual(self.deliver(), NUMBERS)
-            self.assertEqual(self.numbers_in(0), ["E3"])
-            self.assertIn("row of event E3", self.findings()["refused-row"])
-            self.sql(end)
+    def test_a_write_once_relay_does_not_keep_sending_an_event_whose_row_refuses_updates(self):
+        for end in self.each_refusal("NEW.event_no = 'E8'"):
+            self.assertEqual(self.deliver_in_pairs(), NUMBERS)
+            self.assertEqual(self.numbers_in(0), ["E8"])
+            self.assertIn("row of event E8", self.findings()["refused-row"])
             self.assertEqual(self.deliver(), [])
+            self.sql(end)
+            self.assertEqual(self.deliver(), ["E8"])  # Its row could not say that it had arrived.
             self.assertEqual(self.numbers_in(2), NUMBERS)
+
+    def deliver_in_pairs(self):
+        """Full batches make a write-once relay go on without claims."""
+        relay = self.waybill("relay", "--drain", "--to", "stdout:", "--batch", "2")
+        return sorted(json.loads(line)["id"] for line in relay.stdout.splitlines())

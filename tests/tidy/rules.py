@@ -58,7 +58,7 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
                    "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp",
                    "tests/models/claim_cache_test.cpp": "core/src/subscriptions/queue.hpp",
-                   "tests/models/delivery_record_test.cpp": "core/src/write_once/unwritten_rows.hpp",
+                   "tests/models/delivery_record_test.cpp": "core/src/write_once/delivery_record.hpp",
                    "tests/models/filter_test.cpp": "core/src/subscriptions/transaction.hpp",
                    "tests/models/history_test.cpp": "core/src/subscriptions/history.hpp",
                    "tests/models/inspection_test.cpp": "core/src/subscriptions/inspection.hpp",

@@ -13,21 +13,21 @@ namespace waybill::test::zmq_follower {
 
 using namespace std::chrono_literals;
 
-/// Reports events as a write-once store does while only a delivery record says that they are delivered.
-class WithRecord final : public ForwardingRepository {
+/// Reports an event as in flight, as a write-once store does while its row is unclaimed.
+class WithFlight final : public ForwardingRepository {
  public:
-  WithRecord(std::unique_ptr<IEventRepository> inner, const std::atomic<bool>& is_unwritten, Position first)
-      : ForwardingRepository(std::move(inner)), is_unwritten_(is_unwritten), first_(first) {}
+  WithFlight(std::unique_ptr<IEventRepository> inner, const std::atomic<bool>& is_in_flight, Position first)
+      : ForwardingRepository(std::move(inner)), is_in_flight_(is_in_flight), first_(first) {}
 
   PublishedPage published(const PublishedRequest& request) override {
-    const bool is_unwritten = is_unwritten_;
+    const bool is_in_flight = is_in_flight_;
     PublishedPage page = inner_->published(request);
-    if (is_unwritten) page.in_progress = first_;
+    if (is_in_flight) page.in_progress = first_;
     return page;
   }
 
  private:
-  const std::atomic<bool>& is_unwritten_;
+  const std::atomic<bool>& is_in_flight_;
   Position first_;
 };
 
@@ -57,7 +57,7 @@ class Following {
 
   std::mutex mutex;  ///< A test that holds it keeps the follower from looking at the store.
   std::optional<std::string> leader{"leader"};
-  std::atomic<bool> is_unwritten{true};
+  std::atomic<bool> is_in_flight{true};
   PublisherBed bed;
 };
 
@@ -167,7 +167,7 @@ TEST_CASE_METHOD(Following, "a new relay's subscribers wait for the events that 
   bed.stop();
   leader = GENERATE(std::optional<std::string>{"leader"}, std::optional<std::string>{});
   restart([this, plain = bed.options.open_store, first = position_of(recorded[0])] {
-    return std::make_unique<WithRecord>(plain(), is_unwritten, first);
+    return std::make_unique<WithFlight>(plain(), is_in_flight, first);
   });
   Reader reader(bed.url(), from_start());
   reader.settle();
@@ -177,7 +177,7 @@ TEST_CASE_METHOD(Following, "a new relay's subscribers wait for the events that 
     leader.reset();
   }
   finish(recorded);
-  is_unwritten = false;
+  is_in_flight = false;
   bed.publish("E", 4, 5);
   REQUIRE(reader.get(5));
   CHECK(reader.numbers() == numbered("E", 1, 5));
@@ -211,17 +211,17 @@ TEST_CASE_METHOD(Following, "a follower publishes the events that the leader hel
 
 TEST_CASE_METHOD(Following, "a follower does not go back to events that it has published") {
   const std::vector<Event> first = claim("leader", 1, 2);
-  is_unwritten = false;
+  is_in_flight = false;
   restart([this, plain = bed.options.open_store, position = position_of(first[0])] {
-    return std::make_unique<WithRecord>(plain(), is_unwritten, position);
+    return std::make_unique<WithFlight>(plain(), is_in_flight, position);
   });
   Reader reader(bed.url(), from_start());
   reader.settle();
   finish(first);
   REQUIRE(reader.get(2));
-  is_unwritten = true;
+  is_in_flight = true;
   reader.settle();
-  is_unwritten = false;
+  is_in_flight = false;
   finish(claim("leader", 3, 3));
   REQUIRE(reader.get(3));
   CHECK(reader.numbers() == numbered("E", 1, 3));

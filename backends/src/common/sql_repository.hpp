@@ -27,7 +27,6 @@
 #include "waybill/limits.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/rules.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill::backends {
 
@@ -219,8 +218,6 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
       throw StorageError(ErrorCode::invalid,
                          "a finished event of an existing table can't be sent again from here; set its row's status "
                          "back to pending, or insert it anew");
-    // An event that a write-once relay has delivered must not be cancelled, wait again, or be finished twice.
-    if (change.kind != Kind::requeue) write_recorded(*this);
     if (change.kind == Kind::cancel) age_corrector_.before_cancel();
     const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, change, limit) : 0;
     if (changed != 0) store_.reset_claim_cursors();  // A changed event may lie before them.
@@ -428,9 +425,16 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
       if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
       return false;
     }
-    NewEvents list_new(const NewEventsRequest& request) override { return list_new_events(store_, request); }
+    NewEvents list_new(const NewEventsRequest& request) override {
+      NewEvents found = list_new_events(store_, request);
+      found.incomplete = found.incomplete || refused_rows_.has_refused_rows();
+      return found;
+    }
     UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) override {
-      return read_unclaimed_events(store_, ids, max_bytes);
+      UnclaimedEvents read = read_unclaimed_events(store_, ids, max_bytes);
+      read.needs_claim =
+          read.needs_claim || refused_rows_.has_refused_rows();  // Another worker may have made the list.
+      return read;
     }
     std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) override {
       if (events.empty()) return {};

@@ -19,7 +19,6 @@
 #include "waybill/detail/rule_values.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/subscriptions.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
@@ -356,8 +355,6 @@ bool MemoryRepository::replace_note(std::string_view name, std::string_view expe
 
 std::size_t MemoryRepository::change(const EventFilter& filter, const EventChange& change, std::size_t limit) {
   const bool is_requeue = change.kind == EventChange::Kind::requeue;
-  // An event that a write-once relay has delivered must not be cancelled, wait again, or be finished twice.
-  if (!is_requeue) write_recorded(*this);
   if (change.kind == EventChange::Kind::cancel) wrong_times_.note(now());
   const std::optional<EventFilter> allowed = backends::narrowed(filter, statuses_before(change.kind));
   if (!allowed) return 0;

@@ -91,7 +91,7 @@ enum class SettleStatus {
   applied,
   fenced,  ///< the token is no longer valid: nothing was changed
   /// Another transaction has locked the row: nothing was changed, so try again later. Only stores with row locks say
-  /// so, and only of extend() and of a settlement with `skip_locked`.
+  /// so, and only of extend() and of a settlement with `skip_locked`. A write-once connection says so of any success.
   locked,
 };
 

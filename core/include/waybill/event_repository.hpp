@@ -136,8 +136,8 @@ class IEventRepository {
 
   // Only Waybill's own classes override these three.
 
-  /// Writes some of the outcomes that settle() has put off (write_once.hpp). Returns false when it had none to write.
-  virtual bool write_deferred() { return false; }
+  /// Claims the rows of events that were handed out without a claim (write_once.hpp) and are taking long.
+  virtual void claim_slow_events() {}
   /// The WriteOnce that has wrapped this connection, if one has. It lives as long as the connection.
   [[nodiscard]] virtual const WriteOnce* write_once() const { return nullptr; }
   /// The internal operations for which the built-in stores have statements of their own.

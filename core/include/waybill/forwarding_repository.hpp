@@ -27,7 +27,7 @@ class ForwardingRepository : public IEventRepository {
     return inner_->extend(tokens, lease);
   }
   std::vector<ExpiredLease> expired(std::size_t limit) override { return inner_->expired(limit); }
-  bool write_deferred() override { return inner_->write_deferred(); }
+  void claim_slow_events() override { inner_->claim_slow_events(); }
   Timestamp now() override { return inner_->now(); }
   bool wait_for_work(Duration timeout) override { return inner_->wait_for_work(timeout); }
   void wake() noexcept override { inner_->wake(); }

@@ -16,15 +16,12 @@
 namespace waybill {
 
 /// Holds the numbers that take long to count in a large store, so that a caller may count them less often.
-/// An event that is delivered but not yet written (write_once.hpp) is pending in `stats` and counts in `by_channel`,
-/// but it is no part of `backlog` and is not the oldest.
 struct StoreCounts {
   Timestamp time{};  ///< They were counted at this time of the store's clock.
   Stats stats{};
   Backlog backlog{};
   std::vector<ChannelBacklog> by_channel{};
   std::vector<SubscriptionStats> subscriptions{};
-  std::uint64_t unwritten{0};       ///< The pending events of the whole store that are delivered but not yet written.
   std::vector<Finding> findings{};  ///< Problems that other programs' writes cause. count_store() leaves this empty.
   bool is_sampled{false};           ///< `by_channel` counts only the first part of the backlog.
 };
@@ -34,14 +31,11 @@ struct StoreCounts {
 /// Counts only what is unfinished or dead, which on a large backlog is several times as quick. Finished events count as
 /// 0, and `by_channel` may be sampled and has no scheduled events. Throws StorageError.
 [[nodiscard]] StoreCounts count_unfinished(IEventRepository& store);
-/// Renews `backlog`, `by_channel` and `unwritten`, which are the quick part of count_store(). Throws StorageError.
+/// Renews `backlog` and `by_channel`, which are the quick part of count_store(). Throws StorageError.
 void count_backlog(IEventRepository& store, StoreCounts& counts);
 /// Reads anew which subscriptions there are and how their destinations are doing, and keeps their counted backlogs. The
 /// cost does not grow with those. Throws StorageError.
 void renew_subscriptions(IEventRepository& store, StoreCounts& counts);
-/// Returns the backlog of each route, and last that of no route. Delivery records do not tell the routes of unwritten
-/// events, so a route's backlog may include some, but never exceeds that of all routes.
-[[nodiscard]] std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes);
 /// Returns whether the store has subscriptions that its account may read. An account for monitoring may have been
 /// granted the events alone. Throws StorageError.
 [[nodiscard]] bool has_readable_subscriptions(IEventRepository& store);

@@ -30,6 +30,9 @@ class PartitionLease {
     Partitions busy{0};
     /// Applies without `wanted`: the relay still takes the free partitions, for as long as no other relay wants any.
     bool takes_unwanted_partitions{false};
+    /// Busy partitions that may stay so for long. They remain in held(), also beyond the relay's share, since nobody
+    /// would deliver their other events meanwhile.
+    Partitions pinned{0};
   };
   /// What the last renewal has brought for one route.
   struct Share {

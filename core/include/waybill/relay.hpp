@@ -128,6 +128,7 @@ class Relay {
   [[nodiscard]] StepResult step();
   /// Settles what was delivered and gives back what was claimed and not delivered; claims nothing. No attempt counted.
   /// It waits for rows that others have locked only after all the rest is settled. Call it again while `under_way`.
+  /// A write-once connection can't wait for a row, so also call it again, for as long as you will wait, while `locked`.
   StepResult finish();
   /// For RelayOptions::on_work: fills the free slots, and waits up to `wait` for outcomes. Returns false once nothing
   /// is under way or waits. It never uses the store. One thread at a time may call it, beside any other method.

@@ -3,10 +3,8 @@
 // (docs/concepts/write-once.md). ServiceOptions::write_once turns it on; WriteOnce is for those who run a Relay
 // themselves.
 //
-// Without claims, two other things keep relays apart and record their progress. The aggregates are divided into
-// "partitions", and a relay reads only the events of the partitions that it has leased. During a burst, it lists the
-// delivered events in a "delivery record" in the store's metadata, and updates their rows later. Until then such an
-// event is "unwritten": it has arrived, but its row still says pending.
+// Without claims, something else must keep relays apart. The aggregates are divided into "partitions", and a relay
+// reads only the events of the partitions that it has leased.
 
 #include <chrono>
 #include <cstdint>
@@ -26,9 +24,6 @@ struct WriteOnceOptions {
   std::string group{};  ///< Relays of one group share the partitions, and must have the same routes.
   std::string owner{};  ///< The owner must differ among the relays of a group; by default it is a unique name.
   Duration lease{std::chrono::seconds{30}};  ///< How long a crashed relay holds its partitions.
-  /// How many delivered events may wait in delivery records for their rows to be written. By default it is 500,000, and
-  /// 0 for a store in a file, where writing the rows costs little more than writing a record.
-  std::optional<std::size_t> most_unwritten{};
   bool purge{false};  ///< A delivered event is purged at once, unless a subscription may need it.
   LogSink log{};
   /// With the gates of all routes, each route has partitions of its own, which the relay leaves to others while it
@@ -38,7 +33,7 @@ struct WriteOnceOptions {
   std::function<Duration()> stopwatch{};
 };
 
-/// What the connections of one relay share: its partitions, the events in flight, and the rows still to be written.
+/// What the connections of one relay share: its partitions and the events in flight.
 /// Thread-safe. It has no thread or clock of its own.
 class WriteOnce {
  public:
@@ -62,21 +57,8 @@ class WriteOnce {
   std::shared_ptr<Shared> shared_;
 };
 
-/// The events that are delivered and recorded, but whose rows still say pending.
-struct Unwritten {
-  std::uint64_t events{0};
-  std::optional<Timestamp> oldest{};  ///< When the first of them was sent.
-};
-
-// These four work on any connection, and throw StorageError.
-[[nodiscard]] Unwritten count_unwritten(IEventRepository& store);
-/// Returns when the event was delivered, if only a delivery record says so.
-[[nodiscard]] std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event& event);
 /// Returns whether the event was cancelled when its delivery had begun, so that it may have arrived. The store knows
-/// that of the last 10,000 such events.
+/// that of the last 10,000 such events. It works on any connection, and throws StorageError.
 [[nodiscard]] bool is_cancelled_too_late(IEventRepository& store, const Event& event);
-/// Writes the rows of all delivery records, except those that others have locked. It ends early when `go_on` is given
-/// and returns false. Returns how many records it has left.
-std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on = {});
 
 }  // namespace waybill

@@ -1,13 +1,10 @@
 // Counts a store's events for statistics and health, and finds how long its backlog has waited. The store's own figures
-// need two corrections: a scheduled event waits only from its due time, and an event that a write-once relay has
-// delivered may still have a pending row.
+// need a correction, because a scheduled event waits only from its due time.
 //
-// A write-once relay lists such "unwritten" events in delivery records, and updates their rows later. The "sample" is
-// the front of the backlog, as IEventRepository::sample_backlog() returns it, in the order of the ids.
+// The "sample" is the front of the backlog, as IEventRepository::sample_backlog() returns it, in the order of the ids.
 
 #include <algorithm>
 #include <map>
-#include <numeric>
 #include <tuple>
 
 #include "admin/holdups.hpp"
@@ -17,7 +14,6 @@
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/subscriptions.hpp"
-#include "write_once/delivery_record.hpp"
 
 namespace waybill {
 namespace {
@@ -55,44 +51,8 @@ std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, 
   return oldest;
 }
 
-/// Estimates since when the backlog has waited if the events in delivery records are left out, from the event that
-/// follows the last record. Returns nullopt if an unfinished event precedes the records. Events between the recorded
-/// ones are ignored, because finding them would mean reading up to half a million rows.
-std::optional<Timestamp> oldest_wait_after_delivery_records(
-    IEventRepository& store, const std::vector<write_once::DeliveryRecordName>& records) {
-  const auto [first, last] = std::minmax_element(records.begin(), records.end(),
-                                                 [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
-  if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
-  // The query starts after the last record's first event. So it returns the record's other events, and then one more.
-  const auto count = static_cast<std::size_t>(last->event_count);
-  const std::vector<Event> events = store.query(unfinished_events(), {count, false, last->first.id, false});
-  if (events.empty() || events.size() < count) return std::nullopt;
-  return waiting_since(events.back());
-}
-
-/// Takes the unwritten events out of the backlog's size and age, and sets `counts.unwritten` to their number.
-void subtract_recorded_deliveries(IEventRepository& store, const std::vector<write_once::DeliveryRecordName>& records,
-                                  StoreCounts& counts) {
-  Backlog& backlog = counts.backlog;
-  counts.unwritten = 0;
-  for (const write_once::DeliveryRecordName& record : records) counts.unwritten += record.event_count;
-  counts.unwritten = std::min(counts.unwritten, backlog.pending - backlog.scheduled);
-  if (counts.unwritten == 0) return;
-  backlog.pending -= counts.unwritten;
-  std::optional<Timestamp>& oldest_pending = counts.stats.oldest_pending;
-  if (backlog.pending == backlog.scheduled) oldest_pending.reset();
-  if (backlog.depth() == 0) return backlog.oldest.reset();
-  const std::optional<Timestamp> next = oldest_wait_after_delivery_records(store, records);
-  backlog.oldest = std::max(backlog.oldest, next);
-  if (oldest_pending) oldest_pending = std::max(oldest_pending, next);
-}
-
-/// Runs `count`, which fills in the store's own figures, and corrects them. Returns the front of the backlog.
-std::vector<Event> count_with_corrections(IEventRepository& store, StoreCounts& counts,
-                                          const std::function<void()>& count) {
-  // The records are read first, so that rows which are written meanwhile do not show as a backlog.
-  const std::vector<write_once::DeliveryRecordName> records = write_once::pending_record_names(store);
-  count();
+/// Corrects the ages in the store's own figures. Returns the front of the backlog.
+std::vector<Event> correct_ages(IEventRepository& store, StoreCounts& counts) {
   std::vector<Event> sample;
   if (counts.backlog.depth() > 0) sample = store.sample_backlog(admin::kBacklogSampleSize);
   const Timestamp now = store.now();
@@ -101,7 +61,6 @@ std::vector<Event> count_with_corrections(IEventRepository& store, StoreCounts& 
   std::copy_if(sample.begin(), sample.end(), std::back_inserter(pending),
                [](const Event& event) { return event.publish_status == Status::pending; });
   counts.stats.oldest_pending = oldest_waiting_since(counts.stats.oldest_pending, pending, now);
-  subtract_recorded_deliveries(store, records, counts);
   return sample;
 }
 
@@ -130,20 +89,18 @@ bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
 }
 
 void count_backlog(IEventRepository& store, StoreCounts& counts) {
-  count_with_corrections(store, counts, [&] {
-    counts.backlog = store.backlog();
-    counts.by_channel = store.backlog_by_channel();
-  });
+  counts.backlog = store.backlog();
+  counts.by_channel = store.backlog_by_channel();
+  correct_ages(store, counts);
 }
 
 StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
   StoreCounts counts{store.now()};
-  count_with_corrections(store, counts, [&] {
-    EventCounts all = store.count_all();
-    counts.stats = all.stats;
-    counts.backlog = all.backlog;
-    counts.by_channel = std::move(all.by_channel);
-  });
+  EventCounts all = store.count_all();
+  counts.stats = all.stats;
+  counts.backlog = all.backlog;
+  counts.by_channel = std::move(all.by_channel);
+  correct_ages(store, counts);
   if (request.event_type || request.topic || request.created_from || request.created_until) {
     // The selected events can't have waited longer than the oldest of all events, whose time was corrected above.
     const std::optional<Timestamp> of_all = counts.stats.oldest_pending;
@@ -158,16 +115,15 @@ StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
 StoreCounts count_unfinished(IEventRepository& store) {
   StoreCounts counts{store.now()};
   Stats& stats = counts.stats;
-  const std::vector<Event> sample = count_with_corrections(store, counts, [&] {
-    const Backlog& backlog = counts.backlog = store.backlog();
-    if (backlog.dead)
-      store.services().read_counters(stats);
-    else
-      stats = store.stats({});
-    stats.dead = backlog.dead.value_or(stats.dead);
-    stats.scheduled = backlog.scheduled;
-    stats.by_status = {backlog.pending, backlog.in_progress, 0, backlog.retryable + stats.dead, 0};
-  });
+  const Backlog& backlog = counts.backlog = store.backlog();
+  if (backlog.dead)
+    store.services().read_counters(stats);
+  else
+    stats = store.stats({});
+  stats.dead = backlog.dead.value_or(stats.dead);
+  stats.scheduled = backlog.scheduled;
+  stats.by_status = {backlog.pending, backlog.in_progress, 0, backlog.retryable + stats.dead, 0};
+  const std::vector<Event> sample = correct_ages(store, counts);
   detail::CountsByChannel by_channel;
   std::uint64_t sampled = 0;
   for (const Event& event : sample) {
@@ -176,7 +132,7 @@ StoreCounts count_unfinished(IEventRepository& store) {
     ++sampled;
   }
   for (const auto& [place, depth] : by_channel) counts.by_channel.push_back({place.first, place.second, depth});
-  counts.is_sampled = sampled < counts.backlog.depth() + counts.unwritten;
+  counts.is_sampled = sampled < counts.backlog.depth();
   count_subscriptions(store, counts);
   return counts;
 }
@@ -207,16 +163,6 @@ void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
     }
     counts.subscriptions = std::move(renewed);
   }
-}
-
-// Returns the backlog of each route, and last that of no route. `by_channel` includes the unwritten events, and their
-// routes are not known. So each route's figure is only capped at the corrected total of all routes.
-std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes) {
-  std::vector<std::uint64_t> backlog = count_by_route(counts.by_channel, routes);
-  const std::uint64_t rows = std::accumulate(backlog.begin(), backlog.end() - 1, std::uint64_t{0});
-  for (std::size_t at = 0; at < routes.size(); ++at)
-    backlog[at] = std::min(backlog[at], rows - std::min(rows, counts.unwritten));
-  return backlog;
 }
 
 StoreTotals totals_of(const StoreCounts& counts) {

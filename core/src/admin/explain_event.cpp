@@ -11,7 +11,6 @@
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/subscriptions.hpp"
-#include "waybill/write_once.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::admin {
@@ -171,7 +170,7 @@ std::vector<Problem> explain_event(IEventRepository& store, const Event& event, 
   std::vector<Problem> explanations;
   if (event.deleted || event.archived) return explanations;
   admin::StoreInspector inspector(store, {});
-  if (!is_final(event.publish_status) && !recorded_delivery(store, event)) {
+  if (!is_final(event.publish_status)) {
     admin::explain_for_route(inspector, event, explanations);
     if (!is_dead(event))
       for (const Finding& finding : findings != nullptr ? *findings : writer_findings(store))

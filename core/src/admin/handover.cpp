@@ -7,7 +7,6 @@
 #include "admin/subscription_deliveries.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/health.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
@@ -84,10 +83,8 @@ std::map<std::int64_t, Handover> admin::handovers_of(SubscriptionDeliveries& acc
 }
 
 std::optional<Handover> handover_of(IEventRepository& store, const Event& event) {
-  Event finished = event;
-  if (recorded_delivery(store, event)) finished.publish_status = Status::succeeded;  // Its row is not written yet.
   admin::SubscriptionDeliveries access(store);
-  const std::map<std::int64_t, Handover> found = admin::handovers_of(access, {&finished, 1});
+  const std::map<std::int64_t, Handover> found = admin::handovers_of(access, {&event, 1});
   return found.empty() ? std::nullopt : std::optional(found.begin()->second);
 }
 

@@ -63,10 +63,7 @@ void mark_destinations_without_relay(admin::StoreInspector& inspector, const Sto
   for (std::size_t at = 0; at < health.routes.size(); ++at)
     if (is_unserved(inspector.routes()[at])) problem.events += mark(health.routes[at]);
   problem.is_sampled = counts.is_sampled && !has_none;
-  // Without any relay, the whole backlog waits. Otherwise the routes' figures may include events that a write-once
-  // relay has delivered but not yet written, so their sum is capped.
-  if (has_none || (counts.unwritten > 0 && problem.events > counts.backlog.depth()))
-    problem.events = counts.backlog.depth();
+  if (has_none) problem.events = counts.backlog.depth();  // Without any relay, the whole backlog waits.
   if (problem.events > 0 && !has_due_events(inspector)) problem.events = 0;
   for (std::size_t at = 0; !serves_subscriptions && at < counts.subscriptions.size(); ++at)
     if (!inspector.does_unlisted_relay_serve(counts.subscriptions[at]))
@@ -95,7 +92,7 @@ void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health)
 }
 
 /// Sets each route's oldest waiting event from the sample. No time is earlier than `oldest`, that of the whole backlog,
-/// which is already corrected for the writers' time zone and for unwritten events.
+/// which is already corrected for the writers' time zone.
 void find_oldest_events(admin::StoreInspector& inspector, Timestamp oldest, StoreHealth& health) {
   for (const Event& event : inspector.backlog_sample()) {
     const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
@@ -315,7 +312,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   const Timestamp now = inspector.now();
   StoreHealth health;
   health.rules = read_rules(store);
-  const std::vector<std::uint64_t> backlog = backlog_by_route(counts, filter_of(inspector.routes()));
+  const std::vector<std::uint64_t> backlog = count_by_route(counts.by_channel, filter_of(inspector.routes()));
   if (!inspector.routes().empty()) health.unroutable = backlog.back();
   for (const RouteState& route : inspector.routes())
     health.routes.push_back(admin::destination_health_of(route, backlog[health.routes.size()]));

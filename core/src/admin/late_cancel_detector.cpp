@@ -19,7 +19,6 @@
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 #include "waybill/partition_lease.hpp"
-#include "waybill/write_once.hpp"
 #include "write_once/late_cancels.hpp"
 
 namespace waybill {
@@ -103,18 +102,9 @@ void LateCancelDetector::check_after_cancel(std::span<const std::int64_t> ids) {
   write_once::add_late_cancels(store_, taken);
 }
 
-// A busy relay notices a cancel only when it updates the rows of its delivery records, so this does that update for it.
-// It tries several times, because rows that the relay is updating itself are locked for a moment.
-void LateCancelDetector::wait_for_relays() const {
-  constexpr int kMostTries = 5;
-  std::this_thread::sleep_for(cancelled_at_ + write_once::kCancelNoticedWithin - steady_time());
-  for (int tries = 1; write_recorded(store_) != 0 && tries < kMostTries; ++tries)
-    std::this_thread::sleep_for(std::chrono::milliseconds{100});
-}
-
 std::vector<LateCancelDetector::LateCancellation> LateCancelDetector::finish() {
   if (!ids_possibly_read_by_relay_.empty()) {
-    wait_for_relays();
+    std::this_thread::sleep_for(cancelled_at_ + write_once::kCancelNoticedWithin - steady_time());
     const write_once::LateCancels noted(store_);
     std::erase_if(ids_possibly_read_by_relay_, [&](std::int64_t id) { return !noted.has_id(id); });
     for (const Event& event : write_once::read_cancelled_events(store_, ids_possibly_read_by_relay_))

@@ -41,7 +41,6 @@ class LateCancelDetector {
 
   [[nodiscard]] SubscriptionByEventId read_leased_deliveries() const;
   void add_leased_delivery(std::int64_t id, bool is_counted_as_cancelled);
-  void wait_for_relays() const;
 
   IEventRepository& store_;
   const std::string subscription_;

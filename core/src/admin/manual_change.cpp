@@ -13,7 +13,6 @@
 #include "waybill/detail/unreadable_type.hpp"
 #include "waybill/health.hpp"
 #include "waybill/wait.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -314,10 +313,7 @@ class DeliveryChange {
     for (const std::string& number : request.numbers) {
       EventFilter filter;
       filter.event_no = number;
-      for (Event& event : access.store().query(filter, {1, false, {}, false})) {
-        if (recorded_delivery(access.store(), event)) event.publish_status = Status::succeeded;
-        events_[event.id] = std::move(event);
-      }
+      for (Event& event : access.store().query(filter, {1, false, {}, false})) events_[event.id] = std::move(event);
     }
   }
 

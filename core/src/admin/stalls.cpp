@@ -9,7 +9,6 @@
 #include "subscriptions/inspection.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/wait.hpp"
-#include "write_once/delivery_record.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -37,11 +36,10 @@ std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) 
   constexpr std::size_t kRowsCheckedBefore = 100;
   const Timestamp recently = now_ - subscribed::kStalledAfter - route.every;
   if (!is_expected_to_deliver(route) || !has_served_since(relays_, route, recently)) return std::nullopt;
-  // Only the first event of an aggregate is sure to have its turn. The others are counted, for the test further down.
+  // Only the first event of an aggregate is sure to have its turn.
   std::set<std::pair<std::string_view, std::string_view>> aggregates;
   const Event* oldest = nullptr;
   Timestamp since = recently;
-  std::uint64_t waiting = 0;
   for (const Event& event : backlog_sample()) {
     if (!holds_aggregate(event, now_)) continue;
     const bool is_first = aggregates.emplace(event.aggregate_type, event.aggregate_id).second;
@@ -49,17 +47,11 @@ std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) 
     const bool is_claimed = event.publish_status == Status::in_progress;
     if (event.last_publish_time > recently || (is_claimed && event.lock_until > now_)) return std::nullopt;
     const Timestamp due = std::max(waiting_since(event), event.next_retry_time.value_or(Timestamp{}));
-    waiting += event.publish_status == Status::pending ? 1 : 0;
     if (!is_first || due >= since || (!is_claimed && is_blocker(event))) continue;
     oldest = &event;
     since = due;
   }
   if (oldest == nullptr || explain_partition(*oldest, route) || predecessor_of(*oldest, route)) return std::nullopt;
-  // Rows that a write-once relay has delivered still say pending for a while.
-  std::uint64_t unwritten = 0;
-  for (const write_once::DeliveryRecordName& record : write_once::pending_record_names(store_))
-    unwritten += record.event_count;
-  if (oldest->publish_status == Status::pending && unwritten >= waiting) return std::nullopt;
   // A relay that works through an old backlog has just sent the events before the first one that waits.
   for (const Event& event : store_.query({}, {kRowsCheckedBefore, true, oldest->id, false}))
     if (route_of(event) == &route && event.last_publish_time > recently) return std::nullopt;

@@ -65,7 +65,6 @@ class RelayRegistration {
   /// Returns its conflicts of order with the relays that register_or_renew() or other_relay_ids() has last read, once
   /// for each of them.
   [[nodiscard]] std::vector<std::string> new_conflicts();
-  [[nodiscard]] bool is_write_once_relay() const noexcept { return relay_.write_once; }
 
  private:
   void set_unlisted_relay_lock(short type) const;

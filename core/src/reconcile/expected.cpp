@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
-#include <deque>
 
 #include "admin/search.hpp"
 #include "subscriptions/deliveries.hpp"
@@ -15,7 +14,6 @@
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/fitted.hpp"
-#include "write_once/delivery_record.hpp"
 
 namespace waybill::reconciling {
 namespace {
@@ -28,33 +26,6 @@ void walk_events(IEventRepository& store, const EventFilter& filter, const std::
   };
   store.services().walk(filter, visit_some, false);
 }
-
-/// A snapshot of the write-once delivery records, whose size WriteOnceOptions::most_unwritten bounds. Take it before
-/// reading the rows: a record is erased only after its rows are written, so each delivery shows in at least one of the
-/// two.
-class DeliveryRecordSnapshot {
- public:
-  explicit DeliveryRecordSnapshot(IEventRepository& store) {
-    for (const write_once::DeliveryRecordName& name : write_once::record_names(store))
-      for (const Completion& one : write_once::read_record(store, name))
-        entries_.push_back({{one.id, one.fingerprint}, one.delivered});
-    std::sort(entries_.begin(), entries_.end());
-  }
-
-  /// Gives the event the state that its row is going to get.
-  void apply_recorded_delivery(Event& event) const {
-    if (!is_new_event(event)) return;
-    const Key key{event.id, fingerprint_of_number(event.event_no, event.version)};
-    const auto found = std::lower_bound(entries_.begin(), entries_.end(), std::pair{key, Timestamp::min()});
-    if (found == entries_.end() || found->first != key) return;
-    event.publish_status = Status::succeeded;
-    event.published_time = found->second;
-  }
-
- private:
-  using Key = std::pair<std::int64_t, std::uint32_t>;
-  std::deque<std::pair<Key, Timestamp>> entries_;
-};
 
 /// Returns when the event was delivered, or for an undelivered one when it became due. The request's grace period, in
 /// which an absent event is not yet missing, runs from then. It is 0 for an existing table without times.
@@ -74,11 +45,7 @@ class ExpectedEventReader {
       : store_(store), request_(request), paths_(paths), sorted_by_event_number_(by_number) {}
 
   std::uint64_t read_events_of_routes() {
-    const DeliveryRecordSnapshot unwritten(store_);
-    walk_events(store_, request_.search.filter, [&](Event& event) {
-      unwritten.apply_recorded_delivery(event);
-      add_if_expected(event);
-    });
+    walk_events(store_, request_.search.filter, [&](Event& event) { add_if_expected(event); });
     return undelivered_count_;
   }
 

@@ -13,7 +13,7 @@
 // A "settlement" is the change to record for one outcome. It carries the token of the event's claim, and the store
 // refuses it as "fenced" if that claim no longer holds. InFlight has the tokens of all events that are claimed and not
 // yet settled, so that the heartbeat thread can extend their leases. A "write-once" store hands out events without
-// writing their rows, and puts off the rows of delivered events until write_deferred() is called.
+// writing their rows, and claims the rows of those that take long when claim_slow_events() is called.
 
 #include "waybill/relay.hpp"
 
@@ -150,16 +150,11 @@ void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
     if (!is_full && !result.limited) share.pass.note_nothing_left();
   if (claimed.empty()) {
     for (Share& share : shares) share.lane->note_empty_claim(std::move(share.pass), time_for_gates());
-    // A write-once store writes its deferred rows when there is nothing to claim, but not when the claim was skipped
-    // because the window is full. `looked` says that the store was really asked for events.
-    const bool has_written =
-        (result.looked || held_event_count() == 0 || has_slow_events_) && repository_.write_deferred();
-    // write_deferred() also claims the rows of slow events. wait_for_work() reports only commits since the last claim,
-    // so one more step must look for the events that were committed just before that one.
-    result.more = result.more || has_written || has_slow_events_;
-    // A relay with slow work gives up its partitions only when all those rows are written.
-    const auto is_slow = [](const Route& route) { return route.transport != nullptr && route.gate->is_slow(); };
-    has_slow_events_ = has_slow_events_ && has_written && std::any_of(routes.begin(), routes.end(), is_slow);
+    // `looked` says that the store was really asked for events, which it is not while the window is full.
+    if (result.looked || held_event_count() == 0 || has_slow_events_) repository_.claim_slow_events();
+    // wait_for_work() reports only commits since the last claim, so after a claim of slow events one more step must
+    // look for the events that were committed just before it.
+    result.more = std::exchange(has_slow_events_, false) || result.more;
     return;
   }
   dispatch(std::move(claimed), std::move(shares));
@@ -244,10 +239,11 @@ StepResult Relay::Impl::finish() {
   retry_locked_settlements(result);
   undelivered_log_.flush(log_);
   if (own_outages_) own_outages_->last_look(repository_);
-  if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
+  if (std::exchange(has_slow_events_, false)) repository_.claim_slow_events();
   if (locked_settlements_.settlements.empty() || held_event_count() > 0) return finalize_step_result(std::move(result));
   for (Settlement& settlement : locked_settlements_.settlements) settlement.skip_locked = false;
   apply_settle_statuses(locked_settlements_, repository_.settle(locked_settlements_.settlements), result);
+  result.locked = locked_settlements_.settlements.size();
   return finalize_step_result(std::move(result));
 }
 

@@ -84,7 +84,7 @@ class Relay::Impl {
   Timestamp last_locked_retry_at_{};
   Duration locked_retry_delay_{0};
   StepResult unreported_counts_;  ///< The counts of outcomes that no step has returned yet.
-  /// Deliveries have become slow or outlasted kMaxWaitInWindow, so write_deferred() must not wait until the relay is
+  /// Deliveries have become slow or outlasted kMaxWaitInWindow, so claim_slow_events() must not wait until the relay is
   /// idle.
   bool has_slow_events_{false};
   std::optional<Timestamp> next_lease_recovery_at_;

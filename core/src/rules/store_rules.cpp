@@ -81,7 +81,7 @@ bool store_supports_rule(const StoreTraits& store, const RuleSpec& spec) {
 
 /// Returns whether a preset sets this rule in such a store. In an existing table it sets neither `purge-after` nor
 /// `write-once`: no row of the user's may be deleted, and the user's own sender must be able to trust the rows. In
-/// memory, a claim is cheaper than a delivery record.
+/// memory, a claim costs too little to be worth saving.
 bool does_preset_set_rule(const RuleSpec& spec, const StoreTraits& store) {
   if (store.has_existing_table && (spec.name == "purge-after" || spec.name == "write-once")) return false;
   if (store.is_in_memory && spec.name == "write-once") return false;

@@ -1,6 +1,6 @@
 // Lets a starting relay take over from write-once relays, which deliver events before they update the rows. It frees
-// the partitions of dead ones, waits for running ones to give up their leases, and updates the rows of the events that
-// they have delivered, so that none is sent twice.
+// the partitions of dead ones, waits for running ones to give up their leases, and updates the rows of any delivery
+// records, so that no event is sent twice.
 
 #include "runner/relay_presence.hpp"
 
@@ -46,8 +46,7 @@ void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log)
 }
 
 bool needs_write_once_handover(IEventRepository& store, const RelayRegistration& relay) try {
-  return !relay.conflicting_relays(store).empty() ||
-         (!relay.is_write_once_relay() && count_unwritten(store).events != 0);
+  return !relay.conflicting_relays(store).empty() || !write_once::record_names(store).empty();
 } catch (const std::exception&) {
   return false;  // A relay that can't read notes goes by the rows.
 }
@@ -94,9 +93,12 @@ void RelayPresence::await_handover(const Store& served, const StopFlag& stop) co
     log_(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
     while (stop.sleep(kConflictPollInterval) && lease.look(store).owner) free_partitions_of_dead_relays(store, log_);
   }
-  if (count_unwritten(store).events == 0) return;
+  if (write_once::record_names(store).empty()) return;
   log_(LogLevel::info, "first writes the rows of the events that a write-once relay has delivered");
-  write_recorded(store, [&] { return !stop.is_stopped(); });
+  write_once::DeliveryRecordReader records;
+  records.start();
+  while (records.is_reading() && !stop.is_stopped())
+    records.step(store, store.now(), write_once_ && write_once_->shared().options.purge);
 } catch (const StorageError& error) {
   log_(LogLevel::warning, std::string(error.what()) + "; events in delivery records may be delivered again");
 }

@@ -2,9 +2,9 @@
 // How a relay shows itself to the other relays of its store, and repeats no events of write-once relays that ran before
 // it or still run.
 //
-// A write-once relay delivers an event without claiming its row, notes the delivery in a delivery record, and updates
-// the row later. Until then, the row looks undelivered to any relay that claims as usual. Two relays conflict ("are
-// rivals") if their routes overlap, at least one is write-once, and they do not share one set of partitions.
+// A write-once relay delivers an event without claiming its row. Meanwhile, the row looks free to any relay that claims
+// as usual. Two relays conflict ("are rivals") if their routes overlap, at least one is write-once, and they do not
+// share one set of partitions.
 
 #include "control/relay_registration.hpp"
 #include "waybill/detail/periodic_task.hpp"
@@ -30,7 +30,7 @@ class RelayPresence : public RelayRegistration {
   /// look_for_holders(); other errors of the store are left to the first claim.
   void join(IEventRepository& store, bool is_drain, const std::function<void()>& list);
   /// Waits until the conflicting write-once relays have noticed this relay and have given up their leases. Then it
-  /// updates the rows of the events that are only in delivery records. Errors of the store are logged.
+  /// updates the rows of the delivery records that older relays have left. Errors of the store are logged.
   void await_handover(const Store& served, const StopFlag& stop) const;
 
  private:

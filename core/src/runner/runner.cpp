@@ -301,8 +301,8 @@ void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Durati
   }
 }
 
-// Waits for the worker's deliveries and records their outcomes. A temporary error of the store is retried until the
-// shutdown deadline's length has passed since the worker was last seen delivering.
+// Waits for the worker's deliveries and records their outcomes. A temporary error of the store or a locked row is
+// retried until the shutdown deadline's length has passed since the worker was last seen delivering.
 void Runner::finish(RelayWorker& worker) {
   if (!worker.is_settled()) worker.request_stop();
   SteadyTime give_up = Clock::now() + options_.shutdown_deadline;
@@ -311,7 +311,12 @@ void Runner::finish(RelayWorker& worker) {
     try {
       const StepResult result = worker.finish();
       add_to_summary(result);
-      if (result.under_way == 0) return;
+      if (result.under_way == 0 && result.locked == 0) return;
+      if (result.under_way == 0) {
+        if (Clock::now() >= give_up) throw StorageError(ErrorCode::busy, "other transactions keep their rows locked");
+        std::this_thread::sleep_for(Backoff::kFirst);
+        continue;
+      }
       idle_workers_.await_outcomes(worker, worker.step_due_in().value_or(kMaxLockedRowRetryDelay));
       continue;
     } catch (const std::exception& error) {

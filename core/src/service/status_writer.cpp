@@ -14,7 +14,6 @@
 #include "admin/holdups.hpp"
 #include "base/utf8.hpp"
 #include "control/known_sources.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill {
 namespace {
@@ -244,12 +243,10 @@ void StatusWriter::write_history(IEventRepository& store) noexcept {
   keep(dependencies_.sampler.take());
   run_and_log_errors(backlog_count_task_, [&] {
     const RouteFilter filter = filter_of(dependencies_.routes);
-    StoreCounts rows;
-    if (dependencies_.registration.is_write_once_relay()) rows.unwritten = count_unwritten(store).events;
-    rows.by_channel = filter.size() == 1 && accepts_all(filter)
-                          ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
-                          : store.backlog_by_channel();
-    const std::vector<std::uint64_t> counts = backlog_by_route(rows, filter);
+    const std::vector<ChannelBacklog> by_channel = filter.size() == 1 && accepts_all(filter)
+                                                       ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
+                                                       : store.backlog_by_channel();
+    const std::vector<std::uint64_t> counts = count_by_route(by_channel, filter);
     if (std::exchange(backlog_by_route_, counts) != counts || !unwritten_samples_.empty())
       keep(backlog_samples(dependencies_.routes, counts));
   });

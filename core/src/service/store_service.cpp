@@ -6,8 +6,8 @@
 // writer have threads of their own. `store_` is the connection for background work, and needs the lock of
 // `background_connection_` once those threads run.
 //
-// A "write-once" relay delivers events without claiming their rows. It lists them in delivery records, and updates the
-// rows later. Any relay that follows it must await that "handover", or it would deliver those events again.
+// A "write-once" relay delivers events without claiming their rows. A relay that starts beside it
+// must await a "handover", or it would deliver those events again.
 
 #include "service/store_service.hpp"
 
@@ -200,18 +200,11 @@ void StoreService::warn_of_clock_skew() {
                   "; the rates and breakers that it shares with other stores need clocks that agree");
 }
 
-// Gives up the partitions, and writes the rows of delivery records for a few seconds at most. After a burst, writing
-// all of them could outlast a service manager's stop timeout. The next relay writes the rest.
 void StoreService::end_write_once() {
-  constexpr Duration kLongest = std::chrono::seconds{3};
-  const Duration until = steady_time() + std::min(kLongest, plan_.options.shutdown_deadline);
   try {
     if (!runner_->lingers()) write_once_->resign(*store_);
-    if (write_recorded(*store_, [&] { return steady_time() < until; }) == 0) return;
-    plan_.log(LogLevel::info,
-              "the next relay will write the rows of " + counted(count_unwritten(*store_).events, "delivered event"));
   } catch (const StorageError& error) {
-    plan_.log(LogLevel::warning, std::string(error.what()) + "; the next relay will write what is left");
+    plan_.log(LogLevel::warning, std::string(error.what()) + "; its partitions are free when their lease has run out");
   }
 }
 
@@ -244,8 +237,7 @@ std::optional<std::uint64_t> StoreService::close() {
   status_writer_.close(*store_);
   if (!runner_) return std::nullopt;
   try {
-    const std::uint64_t depth = store_->backlog().depth();
-    return depth - std::min(depth, count_unwritten(*store_).events);
+    return store_->backlog().depth();
   } catch (const std::exception&) {
     return std::nullopt;
   }

@@ -212,16 +212,18 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
                       : demand.takes_unwanted_partitions ? holdings.unwanted_partition_count(owner_, route)
                                                          : 0;
       const std::uint64_t had = before.for_route(route).partition_bits;
-      held[route] = adjust_partitions_to_share(had, ~holdings.leased_partition_bits(route), due);
+      const std::uint64_t pinned = demand.wanted ? had & demand.pinned.bits : 0;
+      const std::uint64_t free = ~holdings.leased_partition_bits(route) & ~pinned;
+      held[route] = pinned | adjust_partitions_to_share(had & ~pinned, free, std::max(due - std::popcount(pinned), 0));
       invariant((held[route] & ~had & holdings.leased_partition_bits(route)) == 0,
                 "a relay takes only partitions that are free");
-      invariant(std::popcount(held[route]) <= due, "a relay uses no more partitions than its share");
+      invariant(std::popcount(held[route] & ~pinned) <= due, "a relay uses no more partitions than its share");
       // Stop using partitions before others can see that they are free.
       held_partitions_by_route_[route] &= held[route] & had;
       own.routes.push_back({held[route] | (had & demand.busy.bits), demand.wanted});
       // The last member is Share::gained, the partitions that another relay may have held meanwhile. They include those
       // that the entry has for this relay but that this object never saw, because the answer to a write was lost.
-      shares[route] = {demand.wanted, std::popcount(held[route]) == due, Partitions{own.routes.back().partition_bits},
+      shares[route] = {demand.wanted, std::popcount(held[route]) >= due, Partitions{own.routes.back().partition_bits},
                        Partitions{held[route] & ~(had & share_by_route_[route].kept.bits)}};
       differs = differs || own.routes.back() != before.for_route(route);
       is_needed = is_needed || demand.wanted || own.routes.back().partition_bits != 0;

@@ -89,20 +89,55 @@ bool Connection::has_write_once_event(std::span<const Settlement> settlements) c
   });
 }
 
-// A usual claim sees only the rows. It is not safe while some rows say pending although their events are delivered or
-// in flight, because it would take those events again.
+// A usual claim sees only the rows. It is not safe while some rows say pending although their events are in flight or
+// in a delivery record, because it would take those events again. A delivered event whose row is locked is no obstacle,
+// since the lock may last: see finish_delivered().
 bool Connection::is_store_claim_safe(const ClaimRequest& request) const {
-  return !active_work_.unwritten.oldest_delivery_time() &&
+  return !active_work_.old_records.is_reading() &&
          std::none_of(active_work_.in_flight_events.begin(), active_work_.in_flight_events.end(), [&](const auto& one) {
-           const EventKeys& keys = one.second.keys;
-           return one.second.is_unclaimed() && accepts(request.routes, keys.publish_channel, keys.topic);
+           const InFlightEvent& flight = one.second;
+           return flight.is_unclaimed() && !flight.is_delivered_and_locked &&
+                  accepts(request.routes, flight.keys.publish_channel, flight.keys.topic);
          });
 }
 
-// Returns whether this worker must use usual claims: either the whole relay must (Shared::must_claim_rows()), or the
-// worker has recently found too many blocked events at the front of the queue.
+// Returns whether this worker must use usual claims: the whole relay must (Shared::must_claim_rows()), the worker has
+// recently found too many blocked events at the front of the queue, or too many outcomes wait for locked rows.
 bool Connection::must_claim_rows(Timestamp time) const {
-  return shared_->must_claim_rows() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod);
+  const auto is_locked = [](const auto& one) { return one.second.is_delivered_and_locked; };
+  return shared_->must_claim_rows() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod) ||
+         std::ranges::count_if(active_work_.in_flight_events, is_locked) >= kMaxLockedRows;
+}
+
+// Returns the events that have arrived and whose rows were locked, by id. The caller must hold the mutex.
+std::map<std::int64_t, Completion> Connection::delivered_and_locked() const {
+  std::map<std::int64_t, Completion> events = active_work_.old_records.locked();
+  for (const auto& [id, flight] : active_work_.in_flight_events)
+    if (flight.is_delivered_and_locked) events.emplace(id, flight.completion);
+  return events;
+}
+
+// A usual claim takes the row of a delivered event if its lock has just ended. Such an event is settled here instead of
+// being sent again. The claim has raised the row's version by one.
+void Connection::finish_delivered(const std::map<std::int64_t, Completion>& delivered, ClaimResult& claimed) {
+  if (delivered.empty()) return;
+  std::vector<Settlement> successes;
+  std::erase_if(claimed.events, [&](const Event& event) {
+    const auto found = delivered.find(event.id);
+    if (found == delivered.end() ||
+        found->second.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL))
+      return false;
+    successes.push_back({token_of(event), Command::succeed, std::nullopt, {}});
+    successes.back().skip_locked = true;
+    return true;
+  });
+  if (successes.empty()) return;
+  claimed.more = true;
+  try {
+    (void)inner_->settle(successes);
+  } catch (const StorageError&) {
+    // Their leases will run out, and the caller must learn of the other events.
+  }
 }
 
 /// Maintains the partition lease, and then passes the settlements and the claim on to the store in two cases:
@@ -119,6 +154,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
   const std::size_t route = shared_->route_of(request);
   std::optional<std::string> unleased_note = shared_->maintain_lease(*inner_, request, time);
+  if (!unleased_note) active_work_.old_records.step(*inner_, time, shared_->options.purge);
   const bool needs_store = must_claim_rows(time) || request.newest_first || request.needs_followers;
   // A usual claim would take the events in flight again, so claim the rows of this worker's own ones first.
   if (!unleased_note && needs_store && !is_store_claim_safe(request)) {
@@ -138,6 +174,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   }
   restriction.is_in_flight = aggregates_in_flight(active_work_.in_flight_events);  // Other routes may have some.
   request.restriction = &restriction;
+  const std::map<std::int64_t, Completion> delivered = delivered_and_locked();
   // While the claim runs it may take any new event of these routes, so other workers must not choose those.
   active_work_.running_store_claims.push_back(&request.routes);
   const auto end_claim = [&] {
@@ -149,6 +186,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   ExchangeResult result;
   try {
     result = settlements.empty() ? ExchangeResult{{}, inner_->claim(request)} : inner_->exchange(settlements, request);
+    finish_delivered(delivered, result.claimed);
   } catch (...) {
     end_claim();
     throw;
@@ -161,6 +199,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   remember_claimed(result.claimed, time);
   if (!unleased_note && !shared_->lease.held(route).all())
     rescan_within(result.claimed, WriteOnce::Shared::kLeaseCheckInterval);
+  if (!active_work_.old_records.locked().empty()) rescan_within(result.claimed, kMaxLockedRowRetryDelay);
   result.claimed.limited = !unleased_note && !shared_->lease.share(route).is_whole;
   return result;
 }
@@ -205,8 +244,9 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
     if (!result.more) result = choose_new_events(request, listed, has_read_store);
     locked.lock();
   }
+  result.more = result.more || active_work_.old_records.is_reading();  // Each claim writes some of their rows.
   if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseCheckInterval);
-  if (active_work_.unwritten.has_locked_rows()) rescan_within(result, kMaxLockedRowRetryDelay);
+  if (!active_work_.old_records.locked().empty()) rescan_within(result, kMaxLockedRowRetryDelay);
   result.limited = result.limited || !shared_->lease.share(route).is_whole;
   locked.unlock();
   if (!result.events.empty() || !result.dead.empty()) {
@@ -256,13 +296,14 @@ ClaimResult Connection::choose_new_events(const ClaimRequest& request, Partition
   const std::size_t route = shared_->route_of(request);
   // The lease may have changed since the request was narrowed to it.
   if (request.partitions.bits == 0 || (request.partitions.bits & ~shared_->lease.held(route).bits) != 0) return result;
+  if (active_work_.old_records.is_reading()) return {.events = {}, .more = true, .next_due = {}};
   const Timestamp time = now();
   const Timestamp sent = shared_->next_replay_position_time(table_, time);
   if (std::exchange(seen_full_scan_count_, request.full_scan) != request.full_scan) shared_->queue.discard_list();
   ChosenEvents choice = must_claim_rows(time) ? ChosenEvents{.should_wait = true}
                                               : shared_->queue.choose(*inner_, request, listed, active_work_, time);
   has_read_store = has_read_store || choice.has_refreshed_list;
-  if (choice.head_of_line_blocked) shared_->head_of_line_blocked_at = head_of_line_blocked_at_ = time;
+  if (choice.head_of_line_blocked) head_of_line_blocked_at_ = time;
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
   for (Event& event : choice.events) {
     const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), sent};

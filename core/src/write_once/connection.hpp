@@ -14,13 +14,13 @@ namespace waybill::write_once {
 /// An ordinary ("usual") claim writes each row twice: once to claim it and once to record the outcome. This class
 /// answers claim() with new events that it has only read, and writes each row once, after the delivery has succeeded.
 /// What keeps other relays away from those events is the relay's lease on their partitions. The Relay above this class
-/// can't tell the difference.
+/// only has to call claim_slow_events() when deliveries take long.
 ///
 /// Only the common case takes the short path. Retries, delayed events, rows that need repair, and events that stand
 /// behind very many blocked ones are left to the store's own claim. If an event fails or takes long, its row is claimed
 /// at that point and is then settled like any other, so the rules for attempts and dead events exist only once.
 ///
-/// Delivery stays at least once: until a success is in its row or in a delivery record, a crash repeats the event.
+/// Delivery stays at least once: until a success is in its row, a crash repeats the event.
 class Connection final : public ForwardingRepository {
  public:
   Connection(std::unique_ptr<IEventRepository> store, WriteOnce mode)
@@ -30,7 +30,7 @@ class Connection final : public ForwardingRepository {
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override;
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override;
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
-  bool write_deferred() override;
+  void claim_slow_events() override;
   PublishedPage published(const PublishedRequest& request) override;
   [[nodiscard]] const WriteOnce* write_once() const override { return &write_once_; }
 
@@ -55,6 +55,8 @@ class Connection final : public ForwardingRepository {
   [[nodiscard]] bool is_store_claim_safe(const ClaimRequest& request) const;
   [[nodiscard]] bool must_claim_rows(Timestamp time) const;
   std::optional<ExchangeResult> exchange_via_store(std::span<const Settlement> settlements, ClaimRequest request);
+  [[nodiscard]] std::map<std::int64_t, Completion> delivered_and_locked() const;
+  void finish_delivered(const std::map<std::int64_t, Completion>& delivered, ClaimResult& claimed);
   ClaimResult claim_in_held_partitions(ClaimRequest request);
   ClaimResult claim_retries_and_delayed(ClaimRequest request);
   ClaimResult choose_new_events(const ClaimRequest& request, Partitions listed, bool& has_read_store);
@@ -69,8 +71,6 @@ class Connection final : public ForwardingRepository {
 
   SettlementGroups group_settlements(std::span<const Settlement> settlements);
   void write_delivered(std::span<const Settlement> settlements, const SettlementGroups& groups);
-  bool write_deferred_row_batch();
-  [[nodiscard]] bool may_defer_row_writes(std::size_t events, Timestamp time) const;
   std::vector<SettleStatus> settle_via_store(std::span<const Settlement> settlements, const SettlementGroups& groups);
   void claim_rows_of_failed_events(std::span<const Settlement> settlements, SettlementGroups& groups);
   void log_rows_changed_by_others(std::size_t events) const;
@@ -82,17 +82,14 @@ class Connection final : public ForwardingRepository {
   /// kMaxWaitInWindow the relay releases the events whose delivery has not begun. This value is a little below that,
   /// because the relay measures the wait with its stopwatch, and the store's clock may be slightly behind.
   static constexpr Duration kSlowDeliveryAge = kMaxWaitInWindow - std::chrono::milliseconds{200};
-  /// The default limit of "unwritten" events, which are delivered and saved in a delivery record (delivery_record.hpp)
-  /// while their rows still say pending. At 32 bytes each, they keep a relay's memory within tens of megabytes.
-  static constexpr std::size_t kDefaultMaxUnwrittenRows = 500'000;
+  /// Reading an event does not show whether its row is locked. With this many outcomes that wait for locks, the relay
+  /// uses usual claims, which pass over locked rows. That bounds its memory, and what a crash repeats.
+  static constexpr std::ptrdiff_t kMaxLockedRows = 1000;
 
   const WriteOnce write_once_;
   WriteOnce::Shared* const shared_{&write_once_.shared()};
   IWriteOnceTable& table_{*inner_->services().write_once_table()};
   UnrecordedWork& active_work_{shared_->active_work};
-  /// The default is 0 for a store in a file, where writing the rows costs little more than writing a record.
-  const std::size_t max_unwritten_rows_{
-      shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kDefaultMaxUnwrittenRows : 0)};
   /// The results of settlements that settle() has not returned yet, by event id. If settle() throws halfway, the caller
   /// repeats the call, and the settlements that are listed here must not be applied a second time.
   std::unordered_map<std::int64_t, SettleStatus> unreturned_settle_results_;

@@ -1,5 +1,5 @@
-// Saves, reads and applies delivery records. A delivery record is a metadata entry ("note") that lists the events of
-// one batch which a write-once relay has delivered, but whose rows still say pending. For example, a record of the ids
+// Reads and applies delivery records. A delivery record is a metadata entry ("note") that lists the events of one batch
+// which a relay up to 0.6.0 has delivered, but whose rows still say pending. For example, a record of the ids
 // 100, 101 and 105 is stored as:
 //
 //   name:  delivered SENT.100 3     the time at which the batch was read, the first id, and the number of events
@@ -12,15 +12,11 @@
 #include "write_once/delivery_record.hpp"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
-#include <deque>
-#include <set>
+#include <utility>
 
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/store_services.hpp"
 #include "waybill/detail/text.hpp"
-#include "waybill/write_once.hpp"
 #include "write_once/late_cancels.hpp"
 
 namespace waybill::write_once {
@@ -31,35 +27,14 @@ using detail::parse_number;
 
 constexpr std::string_view kRecordFormatVersion = "1";
 constexpr int kRecordNumberRadix = 36;
-
-void append_base36(std::string& text, std::int64_t number) {
-  std::array<char, 16> digits{};
-  text.append(digits.data(),
-              std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordNumberRadix).ptr);
-}
-
-std::string record_text(const DeliveryRecord& record) {
-  std::string text =
-      std::string(kRecordFormatVersion) + ' ' + std::to_string(record.front().delivered.time_since_epoch().count());
-  std::int64_t last = 0;
-  for (const Completion& event : record) {
-    text += ' ';
-    if (event.id - last != 1) {
-      append_base36(text, event.id - last);
-      text += ':';
-    }
-    append_base36(text, event.fingerprint);
-    last = event.id;
-  }
-  return text;
-}
+constexpr std::size_t kRowsPerStep = 1000;
 
 /// Returns an empty record if the text is malformed, has another format version, or does not agree with the name.
-DeliveryRecord parse_record(const DeliveryRecordName& name, std::string_view text) {
+std::vector<Completion> parse_record(const DeliveryRecordName& name, std::string_view text) {
   if (cut_word(text) != kRecordFormatVersion) return {};
   const auto delivered = parse_number<std::int64_t>(cut_word(text));
   if (!delivered) return {};
-  DeliveryRecord record;
+  std::vector<Completion> record;
   for (std::int64_t id = 0; !text.empty();) {
     std::string_view word = cut_word(text);
     const bool is_next = word.find(':') == std::string_view::npos;
@@ -69,23 +44,31 @@ DeliveryRecord parse_record(const DeliveryRecordName& name, std::string_view tex
     if (distance < 1 || distance > INT64_MAX - id || !fingerprint) return {};
     record.push_back({id += distance, *fingerprint, name.first.time, Timestamp{Duration{*delivered}}});
   }
-  return !record.empty() && name_of(record) == name.text ? record : DeliveryRecord{};
+  if (record.empty() || record.size() != name.event_count || record.front().id != name.first.id) return {};
+  return record;
+}
+
+/// Marks the rows as succeeded. A row that the database refuses to change counts as locked, so that its record stays.
+std::vector<SettleStatus> write_rows(IEventRepository& store, std::span<const Completion> events, bool purge) {
+  std::vector<SettleStatus> statuses = mark_rows_succeeded(store, events, purge);
+  constexpr std::size_t kIdsPerQuery = 500;
+  for (std::size_t at = 0; at < events.size();) {
+    std::map<std::int64_t, std::size_t> fenced;
+    EventFilter filter;
+    filter.ids.emplace();
+    for (; at < events.size() && fenced.size() < kIdsPerQuery; ++at)
+      if (statuses[at] == SettleStatus::fenced && fenced.emplace(events[at].id, at).second)
+        filter.ids->push_back(events[at].id);
+    if (fenced.empty()) break;
+    for (const Event& row : store.query(filter, {.limit = fenced.size(), .after_id = {}, .payloads = false}))
+      if (const std::size_t place = fenced.at(row.id);
+          is_new_event(row) && fingerprint_of_number(row.event_no, row.version) == events[place].fingerprint)
+        statuses[place] = SettleStatus::locked;
+  }
+  return statuses;
 }
 
 }  // namespace
-
-std::string name_of(const DeliveryRecord& record) {
-  return std::string(notes::kDelivered) + std::to_string(record.front().sent.time_since_epoch().count()) + '.' +
-         std::to_string(record.front().id) + ' ' + std::to_string(record.size());
-}
-
-void save_records(IEventRepository& store, std::span<const DeliveryRecord> records) {
-  std::vector<IWriteOnceTable::Note> notes;
-  notes.reserve(records.size());
-  for (const DeliveryRecord& record : records) notes.push_back({name_of(record), record_text(record)});
-  if (notes.size() > 1 && store.services().write_once_table()->set_notes(notes)) return;
-  for (const auto& [name, text] : notes) store.set_note(name, text);
-}
 
 std::vector<DeliveryRecordName> record_names(IEventRepository& store) {
   IWriteOnceTable* table = store.services().write_once_table();
@@ -109,123 +92,72 @@ std::vector<DeliveryRecordName> record_names(IEventRepository& store) {
   return names;
 }
 
-// Returns the names of the records whose rows are still pending. Only the first row of each record is checked: its id
-// is in the name, so no record's text has to be read, and relays finish a record's rows from the first one on.
-std::vector<DeliveryRecordName> pending_record_names(IEventRepository& store) {
-  const std::vector<DeliveryRecordName> names = record_names(store);
-  std::vector<DeliveryRecordName> pending;
-  for (std::span rest = names; !rest.empty();) {
-    const std::span part = rest.first(std::min<std::size_t>(rest.size(), 500));
-    EventFilter filter;
-    filter.ids.emplace();
-    for (const DeliveryRecordName& name : part) filter.ids->push_back(name.first.id);
-    std::set<std::int64_t> new_rows;
-    for (const Event& row : store.query(filter, {.limit = part.size(), .after_id = {}, .payloads = false}))
-      if (is_new_event(row)) new_rows.insert(row.id);
-    std::copy_if(part.begin(), part.end(), std::back_inserter(pending),
-                 [&](const DeliveryRecordName& name) { return new_rows.contains(name.first.id); });
+void DeliveryRecordReader::step(IEventRepository& store, Timestamp now, bool purge) {
+  if (is_reading()) {
+    if (must_list_ || unread_.empty()) list(store);
+    if (!unread_.empty()) write_next_records(store, purge);
+    tried_at_ = now;
+  } else if (!locked_.empty() && std::chrono::abs(now - tried_at_) >= kMaxLockedRowRetryDelay) {
+    tried_at_ = now;
+    retry_locked_rows(store, purge);
+  }
+}
+
+// A later list takes only what has replaced the records that were gone. Otherwise it could chase for ever the new
+// records of a relay that still runs, which are of that relay's partitions.
+void DeliveryRecordReader::list(IEventRepository& store) {
+  std::vector<DeliveryRecordName> names = record_names(store);
+  unread_.clear();
+  for (DeliveryRecordName& name : names)
+    if (must_list_ || gone_.contains(name.first.time)) unread_.push_back(std::move(name));
+  must_list_ = false;
+  gone_.clear();
+}
+
+// A record that can't be parsed is erased too, and its events are delivered again.
+void DeliveryRecordReader::write_next_records(IEventRepository& store, bool purge) {
+  std::vector<Completion> events;
+  std::vector<std::size_t> ends;  // For each record, where its events end in `events`.
+  while (ends.size() < unread_.size() && events.size() < kRowsPerStep) {
+    const DeliveryRecordName& name = unread_[ends.size()];
+    const std::optional<std::string> text = store.note(name.text);
+    if (!text) gone_.insert(name.first.time);
+    const std::vector<Completion> record = parse_record(name, text.value_or(""));
+    events.insert(events.end(), record.begin(), record.end());
+    ends.push_back(events.size());
+  }
+  const std::vector<SettleStatus> statuses = write_rows(store, events, purge);
+  std::vector<std::string> written;
+  for (std::size_t record = 0, at = 0; record < ends.size(); ++record) {
+    bool has_locked_row = false;
+    for (; at < ends[record]; ++at) {
+      if (statuses[at] != SettleStatus::locked) continue;
+      locked_.insert_or_assign(events[at].id, events[at]);
+      has_locked_row = true;
+    }
+    (has_locked_row ? records_with_locked_rows_ : written).push_back(unread_[record].text);
+  }
+  if (!written.empty()) store.services().write_once_table()->erase_notes(written);
+  unread_.erase(unread_.begin(), unread_.begin() + std::ssize(ends));
+}
+
+void DeliveryRecordReader::retry_locked_rows(IEventRepository& store, bool purge) {
+  std::vector<Completion> events;
+  events.reserve(locked_.size());
+  for (const auto& [id, event] : locked_) events.push_back(event);
+  std::map<std::int64_t, Completion> still_locked;
+  for (std::span rest = events; !rest.empty();) {
+    const std::span part = rest.first(std::min(rest.size(), kRowsPerStep));
+    const std::vector<SettleStatus> statuses = write_rows(store, part, purge);
+    for (std::size_t at = 0; at < part.size(); ++at)
+      if (statuses[at] == SettleStatus::locked) still_locked.emplace(part[at].id, part[at]);
     rest = rest.subspan(part.size());
   }
-  return pending;
-}
-
-DeliveryRecord read_record(IEventRepository& store, const DeliveryRecordName& name) {
-  return parse_record(name, store.note(name.text).value_or(""));
-}
-
-DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRecordName& name) {
-  const std::optional<std::string> text = store.note(name.text);
-  DeliveryRecord record = parse_record(name, text.value_or(""));
-  if (text && record.empty()) store.services().write_once_table()->erase_notes({&name.text, 1});
-  return record;
-}
-
-/// Marks the rows as succeeded. A status of `fenced` means that somebody has changed the row since it was read. If that
-/// was a cancel, the event is added to the list of late cancels, since it has been delivered all the same.
-CompletionResult mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events, bool purge) {
-  std::vector<SettleStatus> statuses = store.services().write_once_table()->complete(events, purge);
-  std::vector<Completion> fenced;
-  for (std::size_t at = 0; at < events.size(); ++at)
-    if (statuses[at] == SettleStatus::fenced) fenced.push_back(events[at]);
-  note_late_cancels(store, fenced);
-  return {std::move(statuses), fenced.size()};
-}
-
-/// Marks the rows of the records as succeeded, and erases the records. If some rows of a record are locked, a shorter
-/// record of those is saved before the old one is erased, so that a crash in between forgets no delivery.
-RowWriteResult write_rows_of_records(IEventRepository& store, std::span<const DeliveryRecord* const> records,
-                                     bool purge) {
-  DeliveryRecord all;
-  for (const DeliveryRecord* record : records) all.insert(all.end(), record->begin(), record->end());
-  const auto [statuses, changed] = mark_rows_succeeded(store, all, purge);
-  RowWriteResult written{.rows_changed_by_others = changed};
-  std::vector<std::string> ended;
-  auto status = statuses.begin();
-  for (const DeliveryRecord* record : records) {
-    DeliveryRecord left;
-    for (const Completion& event : *record)
-      if (*status++ == SettleStatus::locked) left.push_back(event);
-    if (left.size() != record->size()) ended.push_back(name_of(*record));
-    if (left.empty()) continue;
-    if (left.size() != record->size()) save_records(store, {&left, 1});
-    written.locked_records.push_back(std::move(left));
+  if (still_locked.empty()) {
+    store.services().write_once_table()->erase_notes(records_with_locked_rows_);
+    records_with_locked_rows_.clear();
   }
-  if (!ended.empty()) store.services().write_once_table()->erase_notes(ended);
-  return written;
+  locked_ = std::move(still_locked);
 }
 
 }  // namespace waybill::write_once
-
-namespace waybill {
-
-Unwritten count_unwritten(IEventRepository& store) {
-  Unwritten unwritten;
-  for (const write_once::DeliveryRecordName& name : write_once::record_names(store)) {
-    unwritten.events += name.event_count;
-    if (!unwritten.oldest) unwritten.oldest = name.first.time;
-  }
-  return unwritten;
-}
-
-std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event& event) {
-  if (!is_new_event(event)) return std::nullopt;
-  for (const write_once::DeliveryRecordName& name : write_once::record_names(store)) {
-    if (name.first.id > event.id) continue;
-    for (const Completion& one : write_once::read_record(store, name))
-      if (one.id == event.id && one.fingerprint == fingerprint_of_number(event.event_no, event.version))
-        return one.delivered;
-  }
-  return std::nullopt;
-}
-
-// An event that was cancelled after its delivery is first in a delivery record, and moves to the list of late cancels
-// when that record is applied. Reading the two in that order can't miss it.
-bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
-  if (event.publish_status != Status::cancelled) return false;
-  Event as_read = event;
-  as_read.publish_status = Status::pending;
-  return recorded_delivery(store, as_read) || write_once::LateCancels(store).has(event);
-} catch (const StorageError& error) {
-  if (error.code() != ErrorCode::denied) throw;
-  return false;
-}
-
-/// Applies all records of the store, about kDeferredRowsPerTxn rows at a time. Returns the number of records that
-/// remain, because their rows are locked or because `go_on` has returned false.
-std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on) {
-  const std::vector<write_once::DeliveryRecordName> names = write_once::record_names(store);
-  std::size_t locked = 0;
-  auto next = names.begin();
-  while (next != names.end() && (!go_on || go_on())) {
-    std::deque<write_once::DeliveryRecord> loaded;
-    std::vector<const write_once::DeliveryRecord*> step;
-    for (std::size_t rows = 0; next != names.end() && rows < write_once::kDeferredRowsPerTxn; ++next) {
-      rows += loaded.emplace_back(write_once::read_or_discard_record(store, *next)).size();
-      if (!loaded.back().empty()) step.push_back(&loaded.back());
-    }
-    if (!step.empty()) locked += write_once::write_rows_of_records(store, step, false).locked_records.size();
-  }
-  return locked + static_cast<std::size_t>(names.end() - next);
-}
-
-}  // namespace waybill

@@ -1,15 +1,11 @@
 #pragma once
-// During a burst, a write-once relay puts off updating the rows of delivered events. It saves a delivery record
-// instead: one metadata entry that names the delivered events of one claim, whose rows still say pending. That is much
-// cheaper than updating each row, and is enough to keep a restarted relay from sending the events again. If a record is
-// lost, its events are delivered a second time.
-//
-// The entry's name is `delivered SENT.FIRST_ID COUNT`, so the events can be counted without reading any value. Its
-// value is `1 DELIVERED EVENT…`, where 1 is the format's version. Times are in microseconds. Each EVENT is the event's
-// fingerprint (a hash of its event number and its row's version), preceded by `DISTANCE:` from the previous id unless
-// that distance is 1. Both numbers are in base 36.
+// Relays up to release 0.6.0 put off updating the rows of delivered events, and saved "delivery records" instead: each
+// is a metadata entry that names the delivered events of one batch, whose rows still say pending. A store may still
+// have some. A relay writes their rows before it takes any event, so that it repeats none. Nothing saves new records.
 
-#include <span>
+#include <deque>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,51 +13,45 @@
 
 namespace waybill::write_once {
 
-/// The delivered events of one claim. They have the same times and ascending ids. A stored record is never empty.
-using DeliveryRecord = std::vector<Completion>;
-
-/// The name of a record's metadata entry, and the facts that are encoded in that name: `first` holds SENT (the time at
-/// which the events were read for delivery) and FIRST_ID, and `event_count` is COUNT.
+/// The name of a record's metadata entry, and the facts that are encoded in it.
 struct DeliveryRecordName {
   std::string text;
-  Position first;
+  Position first;  ///< When the events were read for delivery, and the first of their ids.
   std::uint64_t event_count{0};
 };
 
-/// One transaction updates about this many of the rows that records name.
-inline constexpr std::size_t kDeferredRowsPerTxn = 1000;
-
-[[nodiscard]] std::string name_of(const DeliveryRecord& record);
-/// Saves the records in one commit if the store supports that, and otherwise one by one in the given order.
-void save_records(IEventRepository& store, std::span<const DeliveryRecord> records);
 /// Returns the names of the store's records, the earliest first.
 [[nodiscard]] std::vector<DeliveryRecordName> record_names(IEventRepository& store);
-/// Like record_names(), but leaves out the records whose rows somebody else has finished.
-[[nodiscard]] std::vector<DeliveryRecordName> pending_record_names(IEventRepository& store);
-/// Returns no events if the record is gone or can't be read. It writes nothing.
-[[nodiscard]] DeliveryRecord read_record(IEventRepository& store, const DeliveryRecordName& name);
-/// Like read_record(), but erases a record that can't be parsed, so that its events are delivered again.
-[[nodiscard]] DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRecordName& name);
 
-struct CompletionResult {
-  std::vector<SettleStatus> statuses{};
-  /// The number of statuses that are `fenced`, because others have changed the row.
-  std::size_t rows_changed_by_others{0};
-};
-/// Marks the events' rows as succeeded with IWriteOnceTable::complete(), and lists those that were cancelled meanwhile
-/// as late cancels.
-[[nodiscard]] CompletionResult mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events,
-                                                   bool purge);
+/// Marks the rows of a store's delivery records as succeeded, and erases the records. Thread-compatible.
+///
+/// There may be half a million such rows, so it works in steps, between which a relay can renew its lease or stop. A
+/// record is erased only when all its rows are written, and writing a row again changes nothing.
+class DeliveryRecordReader {
+ public:
+  /// Makes the next step list the store's records.
+  void start() noexcept { must_list_ = true; }
+  /// Returns whether some records have not been tried yet. Until then, any pending row may have been delivered.
+  [[nodiscard]] bool is_reading() const noexcept { return must_list_ || !unread_.empty() || !gone_.empty(); }
+  /// Writes about one transaction's worth of rows. When all records were tried, it tries the locked rows again, if that
+  /// is due. For `purge` see WriteOnceOptions. Throws StorageError, after which the step can be repeated.
+  void step(IEventRepository& store, Timestamp now, bool purge);
+  /// Returns the delivered events whose rows other transactions had locked, by id.
+  [[nodiscard]] const std::map<std::int64_t, Completion>& locked() const noexcept { return locked_; }
 
-struct RowWriteResult {
-  /// The parts of the records that remain unwritten, because other transactions have locked their rows.
-  std::vector<DeliveryRecord> locked_records{};
-  /// The number of rows that others had changed or removed since the delivery.
-  std::size_t rows_changed_by_others{0};
+ private:
+  void list(IEventRepository& store);
+  void write_next_records(IEventRepository& store, bool purge);
+  void retry_locked_rows(IEventRepository& store, bool purge);
+
+  bool must_list_{false};
+  std::deque<DeliveryRecordName> unread_;
+  /// The times of records that were listed and then gone. A running relay of 0.6.0 replaces a record by a shorter one
+  /// of the same time when some of its rows are locked.
+  std::set<Timestamp> gone_;
+  std::map<std::int64_t, Completion> locked_;
+  std::vector<std::string> records_with_locked_rows_;
+  Timestamp tried_at_{};
 };
-/// Marks the rows of the records as succeeded, and then erases the records. Events whose rows are locked are kept in
-/// shorter records.
-[[nodiscard]] RowWriteResult write_rows_of_records(IEventRepository& store,
-                                                   std::span<const DeliveryRecord* const> records, bool purge);
 
 }  // namespace waybill::write_once

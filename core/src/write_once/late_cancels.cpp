@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/store_services.hpp"
 #include "waybill/detail/text.hpp"
+#include "waybill/write_once.hpp"
 
 namespace waybill::write_once {
 namespace {
@@ -87,6 +89,16 @@ void note_late_cancels(IEventRepository& store, std::span<const Completion> even
   add_late_cancels(store, cancelled);
 }
 
+std::vector<SettleStatus> mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events, bool purge) {
+  if (events.empty()) return {};
+  std::vector<SettleStatus> statuses = store.services().write_once_table()->complete(events, purge);
+  std::vector<Completion> fenced;
+  for (std::size_t at = 0; at < events.size(); ++at)
+    if (statuses[at] == SettleStatus::fenced) fenced.push_back(events[at]);
+  note_late_cancels(store, fenced);
+  return statuses;
+}
+
 void add_late_cancels(IEventRepository& store, std::span<const Event> cancelled) {
   std::set<std::int64_t> ids;
   for (const Event& event : cancelled) ids.insert(event.id);
@@ -112,3 +124,14 @@ bool LateCancels::has_id(std::int64_t id) const {
 }
 
 }  // namespace waybill::write_once
+
+namespace waybill {
+
+bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
+  return event.publish_status == Status::cancelled && write_once::LateCancels(store).has(event);
+} catch (const StorageError& error) {
+  if (error.code() != ErrorCode::denied) throw;
+  return false;
+}
+
+}  // namespace waybill

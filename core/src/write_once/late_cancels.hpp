@@ -21,6 +21,10 @@ inline constexpr Duration kCancelNoticedWithin = kMaxWaitInWindow + std::chrono:
 [[nodiscard]] std::vector<Event> read_cancelled_events(IEventRepository& store, std::span<const std::int64_t> ids);
 /// Takes events whose deliveries have begun, and lists as late cancels those whose rows are now cancelled.
 void note_late_cancels(IEventRepository& store, std::span<const Completion> events);
+/// Marks the events' rows as succeeded with IWriteOnceTable::complete(), and lists those that were cancelled meanwhile
+/// as late cancels.
+[[nodiscard]] std::vector<SettleStatus> mark_rows_succeeded(IEventRepository& store, std::span<const Completion> events,
+                                                            bool purge);
 void add_late_cancels(IEventRepository& store, std::span<const Event> cancelled);
 void forget_late_cancels(IEventRepository& store, std::span<const std::int64_t> ids);
 

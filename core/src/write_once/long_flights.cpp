@@ -8,6 +8,12 @@
 
 namespace waybill::write_once {
 
+void Connection::claim_slow_events() {
+  claim_in_flight_rows(kSlowDeliveryAge);
+  report_cancelled_in_flight();
+  yield_partitions();
+}
+
 /// Claims the rows of this worker's unclaimed events that have been in flight for at least `least_age`. An event whose
 /// row is locked stays unclaimed.
 void Connection::claim_in_flight_rows(Duration least_age) {
@@ -17,7 +23,7 @@ void Connection::claim_in_flight_rows(Duration least_age) {
   const Timestamp time = now();
   for (const auto& [id, flight] : active_work_.in_flight_events)
     if (flight.connection == this && flight.is_unclaimed() && !flight.is_partition_lost &&
-        !is_recent(flight.completion.sent, time, least_age))
+        !flight.is_delivered_and_locked && !is_recent(flight.completion.sent, time, least_age))
       by_owner[flight.token.owner].push_back(id);
   locked.unlock();
   for (const auto& [owner, ids] : by_owner)

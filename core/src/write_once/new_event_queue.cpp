@@ -4,8 +4,8 @@
 // list, and skips the events that must wait or belong to other workers.
 //
 // The rows don't show what the relay has begun, so UnrecordedWork supplies that: events "in flight" are chosen but not
-// settled, and "unwritten" ones are delivered although their rows still say pending. If a choice has to skip too many
-// events, it reports head-of-line blocking, and the worker falls back on the store's own ("usual") claim.
+// settled. If a choice has to skip too many events, it reports head-of-line blocking, and the worker falls back on the
+// store's own ("usual") claim.
 
 #include "write_once/new_event_queue.hpp"
 
@@ -36,10 +36,6 @@ constexpr std::size_t kMaxBlockerReadLimit = 128'000;  ///< This bounds the memo
 constexpr Duration kPauseAfterCostlyList = std::chrono::minutes{1};
 constexpr std::size_t kMinIdsPerList = 1000;
 constexpr std::size_t kBatchesPerList = 16;
-/// Unwritten rows still say pending, so each list reads their ids again. A new list is allowed only if it rereads at
-/// most this many for each event that was chosen or written since the last one. That keeps the cost for each event
-/// independent of the backlog.
-constexpr std::size_t kMaxRelistedIdsPerEvent = 8;
 constexpr Duration kListLifetime = std::chrono::seconds{1};
 /// A list is replaced after this time even without progress. The keys of skipped events are then read again, since
 /// plain SQL may have changed them.
@@ -183,6 +179,8 @@ class NewEventQueue::QueuePass {
       if (!row.deleted && !is_new_event(row)) {
         // The event was claimed or delayed since the list was made, so it is now a blocker.
         queue_.give_back(row.id, keys.keys);
+      } else if (!row.deleted && active_work_.old_records.locked().contains(row.id)) {
+        queue_.add_blocker(keys.keys.aggregate_key, row.id);
       } else if (must_skip(entry, keys)) {
         std::shared_ptr<const SkippedEvent>& last = last_skipped_by_aggregate_[keys.keys.aggregate_key];
         if (last == nullptr || *last != keys) last = std::make_shared<const SkippedEvent>(std::move(keys));
@@ -251,13 +249,13 @@ class NewEventQueue::QueuePass {
   std::size_t short_wait_skip_cost_{0};
 };
 
-// Reads a new list if one is wanted and affordable, and makes one pass over it. The pass ends in one of three ways:
+// Reads a new list if one is wanted, and makes one pass over it. The pass ends in one of three ways:
 // 1. The batch is full. If it is full by bytes and not by count, `may_have_more` tells the worker to go on.
 // 2. It has reached the skip limit, mostly on events whose wait should be short. The worker then waits. This counts as
 //    head-of-line blocking only if nothing was chosen and an event that could be taken lies further back.
 // 3. The list has no more to give. This is head-of-line blocking if the list was costly and has not paid for itself, or
 //    if even a fresh list is incomplete or has too many stuck events. If more events may exist, the worker chooses
-//    again: at once if a new list is affordable, and otherwise after a wait.
+//    again.
 ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
                                    const UnrecordedWork& active_work, Timestamp now) {
   IWriteOnceTable& table = *store.services().write_once_table();
@@ -266,7 +264,7 @@ ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& 
   const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
   const bool wants_list = is_list_unamortized() ? age >= kMaxListLifetime
                                                 : is_stale_ || entries_.size() < request.limit || age >= kListLifetime;
-  choice.has_refreshed_list = !listed_at_ || (wants_list && may_refresh_list(active_work, now));
+  choice.has_refreshed_list = !listed_at_ || wants_list;
   try {
     if (choice.has_refreshed_list) refresh_list(table, request, active_work, now);
     for (; !scheduled_.empty() && scheduled_.back().due <= now; scheduled_.pop_back())
@@ -288,8 +286,7 @@ ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& 
           (choice.has_refreshed_list &&
            (is_list_incomplete_ || queue_pass.has_reached_skip_limit() || queue_pass.has_skipped_many_stuck_events()));
       if (choice.head_of_line_blocked) skipped_keys_read_at_ = now + kClaimFallbackPeriod;
-      if (!choice.has_refreshed_list || is_list_truncated_ || choice.head_of_line_blocked)
-        (may_refresh_list(active_work, now) ? choice.may_have_more : choice.should_wait) = true;
+      choice.may_have_more = !choice.has_refreshed_list || is_list_truncated_ || choice.head_of_line_blocked;
     }
   } catch (...) {
     discard_list();  // Events may have left the queue.
@@ -319,18 +316,10 @@ bool NewEventQueue::finds_event_behind_skipped(IEventRepository& store, QueuePas
   return false;
 }
 
-// Returns whether enough progress was made since the last list to pay for another (see kMaxRelistedIdsPerEvent).
-bool NewEventQueue::may_refresh_list(const UnrecordedWork& active_work, Timestamp now) const {
-  const std::uint64_t progress = chosen_event_count_ + active_work.unwritten.written_event_count() - progress_at_list_;
-  return std::min(relisted_id_count_, active_work.unwritten.size()) <=
-             kMaxSkipCostPerPass + progress * kMaxRelistedIdsPerEvent ||
-         std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kMaxListLifetime;
-}
-
 // Reads a list from the store. If it has more blockers than `asked` allows, it is read again with higher limits, as
 // long as it has at least one fresh id for every kBlockersPerListedId blockers. That keeps the cost of reading blockers
 // constant for each event. Such a list is "costly", and counts as "amortized" once enough events were chosen from it.
-// `known` is how many of the listed ids belong to events that are in flight or unwritten, and so are not fresh.
+// `known` is how many of the listed ids belong to events that are in flight or delivered, and so are not fresh.
 NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now) {
   const bool may_grow = chosen_event_count_ >= amortized_at_chosen_count_ ||
                         std::chrono::abs(now - last_costly_list_at_) >= kPauseAfterCostlyList;
@@ -354,39 +343,34 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
   return found;
 }
 
-// Replaces the queue's entries and blockers by a new list. Events in flight and unwritten ones are still pending in the
+// Replaces the queue's entries and blockers by a new list. Events in flight are still pending in the
 // store, so the limit is raised by their number and their ids are dropped from the result.
 void NewEventQueue::refresh_list(IWriteOnceTable& table, const ClaimRequest& request, const UnrecordedWork& active_work,
                                  Timestamp now) {
   NewEventsRequest asked{.partitions = partitions_,
                          .most_blockers = request.ordering == Ordering::aggregate ? kBaseBlockerReadLimit : 0,
                          .dead_head = request.dead_head};
-  std::vector<std::int64_t> unwritten = active_work.unwritten.ids();
   std::vector<std::int64_t> in_flight;
   in_flight.reserve(active_work.in_flight_events.size());
   for (const auto& [id, flight] : active_work.in_flight_events) in_flight.push_back(id);
   // A relay that keeps up with its writer makes a list for each batch, and most pending rows are then its own flights.
-  skip_longest_id_range(unwritten.empty() ? in_flight : unwritten, asked);
-  relisted_id_count_ = unwritten.size();
-  // Lists of an eighth of the unwritten rows are long enough for may_refresh_list(), and make sorting their ids cheap.
-  asked.limit = relisted_id_count_ + in_flight.size() + std::min(entries_.size(), kMaxSkipCostPerPass) +
-                std::max({kMinIdsPerList, kBatchesPerList * request.limit,
-                          active_work.unwritten.size() / kMaxRelistedIdsPerEvent});
-  const NewEvents found = read_list(table, asked, relisted_id_count_ + in_flight.size(), now);
+  skip_longest_id_range(in_flight, asked);
+  const std::size_t known = in_flight.size() + active_work.old_records.locked().size();
+  asked.limit = known + std::min(entries_.size(), kMaxSkipCostPerPass) +
+                std::max(kMinIdsPerList, kBatchesPerList * request.limit);
+  const NewEvents found = read_list(table, asked, known, now);
 
   // Entries that stay in the list keep the remembered keys of their skipped events, unless those are due to be read
-  // again. The merge below relies on `found.ids`, `unwritten` and `before` all ascending.
+  // again. The merge below relies on `found.ids` and `before` both ascending.
   std::deque<Entry> before = std::exchange(entries_, {});
   const bool are_keys_old =
       now - skipped_keys_read_at_ >= kMaxListLifetime || skipped_keys_read_at_ - now > kClaimFallbackPeriod;
   if (are_keys_old) std::erase_if(before, [](const Entry& entry) { return !entry.waits_for_brief_delivery; });
   if (are_keys_old || before.empty()) skipped_keys_read_at_ = now;
   auto old = before.begin();
-  auto done = unwritten.begin();
   for (const std::int64_t id : found.ids) {
-    while (done != unwritten.end() && *done < id) ++done;
     while (old != before.end() && old->id < id) ++old;
-    if ((done != unwritten.end() && *done == id) || active_work.in_flight_events.contains(id)) continue;
+    if (active_work.in_flight_events.contains(id)) continue;
     entries_.push_back(old != before.end() && old->id == id ? std::move(*old) : Entry{id});
   }
   blocker_id_by_aggregate_.clear();
@@ -402,7 +386,6 @@ void NewEventQueue::refresh_list(IWriteOnceTable& table, const ClaimRequest& req
   is_stale_ = false;
   is_list_truncated_ = found.ids.size() >= asked.limit;
   is_list_incomplete_ = found.incomplete;
-  progress_at_list_ = chosen_event_count_ + active_work.unwritten.written_event_count();
 }
 
 void NewEventQueue::add_blocker(std::uint64_t aggregate, std::int64_t id) {

@@ -7,7 +7,7 @@
 #include <unordered_map>
 
 #include "event/aggregate_hash.hpp"
-#include "write_once/unwritten_rows.hpp"
+#include "write_once/delivery_record.hpp"
 
 namespace waybill::write_once {
 
@@ -44,6 +44,8 @@ struct InFlightEvent {
   bool is_no_longer_new{false};  ///< A claim has found that the row is no longer this new event, as after a cancel.
   /// The event is no longer new, and was passed to note_late_cancels() because its delivery seemed to have begun.
   bool cancel_reported{false};
+  /// The event has arrived, but another transaction has locked its row. The relay tries its settlement again.
+  bool is_delivered_and_locked{false};
 
   /// Returns whether the row still looks like a new event, so that only the partition lease keeps other relays from
   /// taking it.
@@ -55,7 +57,7 @@ using InFlightEvents = std::map<std::int64_t, InFlightEvent>;
 /// again, nor overtake them.
 struct UnrecordedWork {
   InFlightEvents in_flight_events{};
-  UnwrittenRows unwritten{};
+  DeliveryRecordReader old_records{};
   std::vector<const RouteFilter*>
       /// The routes of the usual claims (those that mark rows as in progress) that are running now. Each may take any
       /// new event of its routes.
@@ -148,7 +150,6 @@ class NewEventQueue {
   };
   class QueuePass;
 
-  [[nodiscard]] bool may_refresh_list(const UnrecordedWork& active_work, Timestamp now) const;
   /// Returns whether the list was expensive to make, and too few events have been chosen from it to justify another.
   [[nodiscard]] bool is_list_unamortized() const noexcept {
     return is_list_costly_ && chosen_event_count_ < amortized_at_chosen_count_;
@@ -184,11 +185,7 @@ class NewEventQueue {
   Timestamp last_costly_list_at_{};
   /// A costly list has paid for itself once `chosen_event_count_` has reached this value.
   std::uint64_t amortized_at_chosen_count_{0};
-  /// The number of unwritten rows whose ids the last list had to read again.
-  std::size_t relisted_id_count_{0};
   std::uint64_t chosen_event_count_{0};
-  /// The number of events chosen plus the number of deferred rows written, at the time of the last list.
-  std::uint64_t progress_at_list_{0};
   /// The average size of the events that were last read, or a guess before the first read.
   std::size_t average_event_bytes_{std::size_t{64} << 10U};
 };

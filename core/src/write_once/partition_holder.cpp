@@ -34,17 +34,19 @@ bool PartitionHolder::wants_partitions_of(std::size_t route, Timestamp now) cons
 void PartitionHolder::keep_lease(IEventRepository& store) {
   const Duration begun = options.stopwatch();
   if (begun < next_check_at_) return;
-  renew_lease(store, store.now(), {});
+  renew_lease(store, store.now(), {}, {});
   next_check_at_ = begun + check_interval();
 }
 
 // Even in trouble, a relay takes the partitions that nobody wants, if its gate admits a claim now.
-bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::span<const Partitions> busy) {
+bool PartitionHolder::renew_lease(IEventRepository& store, Timestamp now, std::span<const Partitions> busy,
+                                  std::span<const Partitions> pinned) {
   std::vector<PartitionLease::Demand> demands;
   for (std::size_t route = 0; route < lease.routes(); ++route) {
     const bool wanted = wants_partitions_of(route, now);
     const bool may_probe = !wanted && !options.gates[route]->stands_by() && options.gates[route]->next_time(now) <= now;
-    demands.push_back({wanted, busy.empty() ? Partitions{0} : busy[route], may_probe});
+    demands.push_back({wanted, busy.empty() ? Partitions{0} : busy[route], may_probe,
+                       pinned.empty() ? Partitions{0} : pinned[route]});
   }
   const std::vector<int> before = held_counts(lease);
   lease.renew_routes(store, demands);

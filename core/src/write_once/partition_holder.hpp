@@ -35,9 +35,10 @@ class PartitionHolder {
  protected:
   [[nodiscard]] Duration check_interval() const { return std::min(kLeaseCheckInterval, options.lease / 8); }
   [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
-  /// Asks for a share of each route that the relay can deliver to, and keeps the `busy` partitions of each. Returns
-  /// whether the relay needs the lease.
-  bool renew_lease(IEventRepository& store, Timestamp now, std::span<const Partitions> busy);
+  /// Asks for a share of each route that the relay can deliver to, and keeps the `busy` and `pinned`
+  /// partitions of each (PartitionLease::Demand). Returns whether the relay needs the lease.
+  bool renew_lease(IEventRepository& store, Timestamp now, std::span<const Partitions> busy,
+                   std::span<const Partitions> pinned);
 
   std::vector<bool> is_probe_waiting_;  ///< For each route, whether a probe waits for an event.
 

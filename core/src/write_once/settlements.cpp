@@ -1,8 +1,7 @@
 // The half of write_once::Connection that records outcomes. A write-once relay sends new events without claiming their
-// rows (connection.hpp), and tracks each as a "flight" in memory until it is settled. It may note successes in a
-// "delivery record", one metadata entry for a whole batch, and update the rows later (delivery_record.hpp). What
-// happens to an unclaimed event depends on its outcome:
-// - A success is written to the row, or to a delivery record while the relay is behind or the row is locked.
+// rows (connection.hpp), and tracks each as a "flight" in memory until it is settled. What happens to an
+// unclaimed event depends on its outcome:
+// - A success is written to the row. If that is locked, the flight goes on, and the relay tries again as after a claim.
 // - A plain release needs no write, because the row was never changed.
 // - For a failure or a postponement, the row is claimed first, and the store then settles it as usual.
 //
@@ -82,47 +81,25 @@ void Connection::record_settle_result(const Settlement& settlement, SettleStatus
   active_work_.in_flight_events.erase(settlement.token.id);
 }
 
-// Returns whether successes may go into a delivery record instead of their rows, which pays only while new events are
-// waiting. Once a record is as old as a lease, rows are written anyway, or a slow destination would leave them stale
-// for long.
-bool Connection::may_defer_row_writes(std::size_t events, Timestamp time) const {
-  const std::optional<Timestamp> oldest = active_work_.unwritten.oldest_delivery_time();
-  return shared_->has_backlog && !shared_->must_claim_rows() &&
-         active_work_.unwritten.size() + events <= max_unwritten_rows_ &&
-         (!oldest || is_recent(oldest, time, shared_->options.lease)) &&
-         !is_recent(shared_->head_of_line_blocked_at, time, kClaimFallbackPeriod);
-}
-
-// Records the successes of unclaimed events. If row writes are deferred, all events are treated as if their rows were
-// locked, and so go into delivery records. Otherwise it first catches up on one batch of older records.
+// Writes the successes of unclaimed events. One whose row others have changed counts as applied, since it has arrived.
 void Connection::write_delivered(std::span<const Settlement> settlements, const SettlementGroups& groups) {
   const Timestamp time = now();
-  auto locked = lock();
-  const bool defers_row_writes = may_defer_row_writes(groups.delivered.size(), time);
-  locked.unlock();
-  if (!defers_row_writes) write_deferred_row_batch();
   std::vector<Completion> events;
   events.reserve(groups.delivered.size());
   for (const auto& [event, at] : groups.delivered) events.emplace_back(event).delivered = time;
-  const CompletionResult completed = defers_row_writes
-                                         ? CompletionResult{std::vector(events.size(), SettleStatus::locked)}
-                                         : mark_rows_succeeded(*inner_, events, shared_->options.purge);
-  // An event whose row is locked by another transaction goes into a record, so it holds up nothing, not even its own
-  // aggregate.
-  std::vector<DeliveryRecord> records;
-  for (std::size_t at = 0; at < events.size(); ++at) {
-    if (completed.statuses[at] != SettleStatus::locked) continue;
-    if (records.empty() || records.back().front().sent != events[at].sent) records.emplace_back();
-    records.back().push_back(events[at]);
+  const std::vector<SettleStatus> statuses = mark_rows_succeeded(*inner_, events, shared_->options.purge);
+  log_rows_changed_by_others(static_cast<std::size_t>(std::ranges::count(statuses, SettleStatus::fenced)));
+  const auto locked = lock();
+  for (std::size_t place = 0; place < events.size(); ++place) {
+    const Settlement& one = settlements[groups.delivered[place].second];
+    const bool is_locked = statuses[place] == SettleStatus::locked;
+    if (InFlightEvent* flight = statuses[place] == SettleStatus::applied ? nullptr : find_in_flight(one.token)) {
+      flight->is_delivered_and_locked = is_locked;
+      // The row may be pending still. If so, the later events of its aggregate must wait for it.
+      if (!is_locked) shared_->queue.give_back(one.token.id, flight->keys);
+    }
+    record_settle_result(one, is_locked ? SettleStatus::locked : SettleStatus::applied);
   }
-  save_records(*inner_, records);
-  log_rows_changed_by_others(completed.rows_changed_by_others);
-  locked.lock();
-  for (DeliveryRecord& record : records) {
-    record.shrink_to_fit();
-    active_work_.unwritten.add(std::move(record), defers_row_writes ? std::nullopt : std::optional(time));
-  }
-  for (const auto& [event, at] : groups.delivered) record_settle_result(settlements[at], SettleStatus::applied);
 }
 
 // Claims the rows of unclaimed events that have failed or are postponed, and moves their settlements to `via_store`. A
@@ -193,42 +170,6 @@ std::vector<SettleStatus> Connection::settle_via_store(std::span<const Settlemen
   return statuses;
 }
 
-// The relay calls this between its steps. Besides writing deferred rows, it attends to slow deliveries
-// (long_flights.cpp). Returns whether there were rows to write.
-bool Connection::write_deferred() {
-  claim_in_flight_rows(kSlowDeliveryAge);
-  report_cancelled_in_flight();
-  const bool has_written = write_deferred_row_batch();
-  yield_partitions();
-  return has_written;
-}
-
-// Writes the rows of the oldest delivery records, one transaction's worth. Returns false if no record was ready. The
-// records are reserved first, so that no other worker writes them while the mutex is unlocked.
-bool Connection::write_deferred_row_batch() {
-  auto locked = lock();
-  if (active_work_.unwritten.size() == 0) return false;
-  const std::vector<const DeliveryRecord*> records = active_work_.unwritten.begin_write(now());
-  if (records.empty()) return false;
-  locked.unlock();
-  RowWriteResult written;
-  Timestamp time;
-  try {
-    written = write_rows_of_records(*inner_, records, shared_->options.purge);
-    time = now();
-  } catch (...) {
-    locked.lock();
-    active_work_.unwritten.end_write(records, nullptr, {});
-    throw;
-  }
-  locked.lock();
-  active_work_.unwritten.end_write(records, &written.locked_records, time);
-  shared_->queue.mark_stale();
-  locked.unlock();
-  log_rows_changed_by_others(written.rows_changed_by_others);
-  return true;
-}
-
 void Connection::log_rows_changed_by_others(std::size_t events) const {
   if (events == 0 || !shared_->options.log) return;
   shared_->options.log(LogLevel::info, "others have changed, claimed or removed " + counted(events, "delivered event") +
@@ -262,7 +203,7 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
 
 // Returns a page of delivered events for a replay. `in_progress` must name the earliest position (claim time and id)
 // that is not finished yet, and the rows don't show unclaimed events, so those are added here. An event is first in
-// flight, then in a delivery record, and finally finished in its row. Reading the three in that order can't miss it.
+// flight, and then finished in its row. Reading the two in that order can't miss it.
 PublishedPage Connection::published(const PublishedRequest& request) {
   std::optional<Position> open;
   const auto note_open = [&](const Position& position) { open = std::min(open.value_or(position), position); };
@@ -271,8 +212,6 @@ PublishedPage Connection::published(const PublishedRequest& request) {
     if (flight.token.owner == request.owner && accepts(request.routes, flight.keys.publish_channel, flight.keys.topic))
       note_open({flight.completion.sent, id});
   locked.unlock();
-  if (const std::vector<DeliveryRecordName> names = record_names(*inner_); !names.empty())
-    note_open(names.front().first);
   PublishedPage page = inner_->published(request);
   if (page.in_progress) note_open(*page.in_progress);
   page.in_progress = open;

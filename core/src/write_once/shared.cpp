@@ -33,7 +33,7 @@ bool WriteOnce::Shared::is_claiming_often(Timestamp now) const {
 
 // Returns whether the rows show all of the relay's work, so that nothing depends on the lease any longer.
 bool WriteOnce::Shared::is_all_work_in_rows() const {
-  return active_work.unwritten.size() == 0 &&
+  return !active_work.old_records.is_reading() && active_work.old_records.locked().empty() &&
          std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(),
                       [](const auto& one) { return one.second.is_unclaimed(); });
 }
@@ -89,13 +89,16 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
                                                              Timestamp now) {
   is_probe_waiting_[route_of(request)] = request.probe;
   const bool yields = yield_partitions(store, now);
-  if (is_lease_certainly_valid(now) && !must_load_records_ && !is_renewal_due(now)) return std::nullopt;
-  // The delivery records are read after the lease's entry, because only a relay that changes that entry can add a
-  // record.
+  if (is_lease_certainly_valid(now) && !is_renewal_due(now)) return std::nullopt;
+  // Going without a lease takes over all partitions, so no delivery record may be left. Records are listed after the
+  // lease's entry is read, because only a relay that changes that entry can add one.
   std::optional<PartitionLease::Holders> holders;
   const auto is_alone = [&] {
     holders = lease.look(store);
-    return !holders->others && is_all_work_in_rows() && write_once::record_names(store).empty();
+    if (holders->others || !is_all_work_in_rows()) return false;
+    if (write_once::record_names(store).empty()) return true;
+    active_work.old_records.start();
+    return false;
   };
   try {
     if (is_lease_certainly_valid(now) || !is_alone() || ((always_holds || is_claiming_often(now)) && !yields)) {
@@ -115,23 +118,27 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
 }
 
 // Asks for a share of each route that the relay can deliver to, and keeps the partitions that have unclaimed events in
-// flight. Newly gained partitions may have had another holder, so it then drops the list of new events and loads the
-// store's delivery records, whose events must not be sent again.
+// flight. Newly gained partitions may have had another holder, so it then drops the list of new events and starts
+// to read the store's delivery records, whose events must not be sent again.
 void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector busy(lease.routes(), Partitions{0});
-  for (const auto& [id, flight] : active_work.in_flight_events)
-    if (flight.is_unclaimed() && !flight.is_partition_lost) busy[flight.route].bits |= flight.keys.partition().bits;
+  std::vector pinned = busy;
+  for (const auto& [id, flight] : active_work.in_flight_events) {
+    if (!flight.is_unclaimed() || flight.is_partition_lost) continue;
+    busy[flight.route].bits |= flight.keys.partition().bits;
+    if (flight.is_delivered_and_locked) pinned[flight.route].bits |= flight.keys.partition().bits;
+  }
   lease_renewed_at_.reset();
   was_claim_refused_ = false;
   leased_at_ = now;
-  const bool is_needed = renew_lease(store, now, busy);
+  const bool is_needed = renew_lease(store, now, busy, pinned);
   mark_lost_unless_in_partitions(
       [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
   bool has_gained = false;
   for (std::size_t route = 0; route < lease.routes(); ++route)
     has_gained = has_gained || lease.share(route).gained.bits != 0;
   if (has_gained) {
-    must_load_records_ = true;
+    active_work.old_records.start();
     last_replay_position_time_.reset();
     queue.discard_list();
     if (!claimed_last_without_lease_) ++takeover_count;
@@ -141,12 +148,6 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   // list of relays. So at least one of the two sees the other.
   check_for_conflicting_relay(store, now);
   if (is_needed) lease_renewed_at_ = now;
-  if (!must_load_records_ && is_recent(records_loaded_at_, now, options.lease)) return;
-  // Load old records too, since no relay may know of them: the answer to the write was lost, or the writer died without
-  // partitions.
-  active_work.unwritten.load(store, now, must_load_records_ ? Duration{0} : options.lease * 2);
-  must_load_records_ = false;
-  records_loaded_at_ = now;
 }
 
 void WriteOnce::Shared::check_for_conflicting_relay(IEventRepository& store, Timestamp now) {

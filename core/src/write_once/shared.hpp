@@ -23,10 +23,10 @@ namespace write_once {
 /// The rows don't show which events a write-once relay is delivering, so two relays could send the same event. Relays
 /// of one group prevent that by leasing partitions: a relay chooses events only from partitions that it holds. A relay
 /// outside the group that takes the same events (a conflicting relay) knows nothing of that lease. While one runs, this
-/// relay writes all its rows, gives up its partitions, and claims as usual.
+/// relay gives up its partitions, and claims as usual.
 ///
 /// Lock `mutex` before using any member other than `options`. The mutex may be held while the store is read and while
-/// the lease is renewed, but never while event rows are written, so that workers can write in parallel.
+/// the lease is renewed, but not while a worker writes the rows of its events, so that workers can write in parallel.
 class WriteOnce::Shared final : public PartitionHolder {
  public:
   explicit Shared(WriteOnceOptions given);
@@ -42,9 +42,9 @@ class WriteOnce::Shared final : public PartitionHolder {
   [[nodiscard]] std::optional<std::string> maintain_lease(IEventRepository& store, const ClaimRequest& request,
                                                           Timestamp now);
   /// Takes or renews the lease. It marks as lost the events in flight whose partitions the relay has not held
-  /// throughout, and loads the delivery records that other relays have left.
+  /// throughout. If it has gained partitions, it starts to read the store's delivery records.
   void renew(IEventRepository& store, Timestamp now);
-  /// Gives up the partitions if must_claim_rows() holds and no event is unwritten or in flight without a claim. Returns
+  /// Gives up the partitions if must_claim_rows() holds and no event is in flight without a claim. Returns
   /// whether both conditions hold.
   bool yield_partitions(IEventRepository& store, Timestamp now);
   [[nodiscard]] bool has_lease() const noexcept { return leased_at_.has_value(); }
@@ -66,7 +66,7 @@ class WriteOnce::Shared final : public PartitionHolder {
   [[nodiscard]] Timestamp next_replay_position_time(IWriteOnceTable& table, Timestamp now);
   /// Returns the partitions that the relay holds of any route.
   [[nodiscard]] Partitions partitions_held_by_any_route() const;
-  /// Returns whether the relay must claim every event and write every row at once. That is so if a conflicting relay
+  /// Returns whether the relay must claim every event. That is so if a conflicting relay
   /// runs, which sees only the rows, or if deliveries are slow or keep failing, so that holding partitions would keep
   /// work from relays that could do it.
   [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || would_hold_up_other_relays(); }
@@ -76,7 +76,6 @@ class WriteOnce::Shared final : public PartitionHolder {
   /// How often the relay has gained partitions that a crashed relay may have held.
   std::uint64_t takeover_count{0};
   bool has_backlog{false};  ///< The last choice has left events that could have been taken.
-  std::optional<Timestamp> head_of_line_blocked_at{};
   std::function<bool(IEventRepository&)> finds_conflicting_relay{};  ///< See WriteOnce::yield_to().
 
  private:
@@ -96,9 +95,6 @@ class WriteOnce::Shared final : public PartitionHolder {
   std::vector<bool> is_in_trouble_;  ///< For each route, whether yield_partitions() last found it left to other relays.
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;
-  /// Partitions were gained, and the store's delivery records have not been loaded since.
-  bool must_load_records_{false};
-  Timestamp records_loaded_at_{};
   bool claimed_last_without_lease_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
   /// The times of the last claim that returned events, and of the one before it. is_claiming_often() goes by them.
   std::optional<Timestamp> last_claim_at_;

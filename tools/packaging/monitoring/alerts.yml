@@ -10,7 +10,7 @@ groups:
         # It fires when nothing reports on relays at all, or when no relay of a store reports and either
         # - one has reported within the last day, or
         # - the store lists none as running, and for 5 minutes events have waited and none was finished.
-        # Pending events that are scheduled or unwritten do not wait, and are not in the backlog.
+        # Pending events that are scheduled do not wait, and are not in the backlog.
         # The store does not list every relay (docs/operating/alerts.md), so an empty list alone proves nothing.
         expr: >-
           absent(waybill_relay_ready or waybill_relays_running)

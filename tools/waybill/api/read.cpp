@@ -50,7 +50,6 @@ std::string attempts_json(const std::vector<Attempt>& attempts) {
 HttpResponse show_event(const Context& context, const std::string& event_no) {
   std::vector<Attempt> attempts;
   EventDeliveries deliveries;
-  std::optional<Timestamp> recorded;
   std::optional<waybill::Handover> handover;
   bool is_late = false;
   std::vector<Problem> reasons;
@@ -59,7 +58,6 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
     auto found = store.find(event_no);
     if (!found) return found;
     attempts = store.attempts(found->id);
-    recorded = recorded_delivery(store, *found);
     handover = handover_of(store, *found);
     is_late = is_cancelled_too_late(store, *found);
     reasons = explain_event(store, *found, figures != nullptr ? &figures->findings : nullptr);
@@ -72,7 +70,6 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
   if (handover) add_handover(*event, *handover, body);
   add_reasons(reasons, body);
   body.back() = ',';  // was the closing brace; the payload stays as it was written
-  if (recorded) body += R"("recorded_delivery":")" + format_time(*recorded) + "\",";
   if (is_late) body += R"("cancelled_too_late":true,)";
   body += context.stores.use(is_relay_listed) ? R"("relay_listed":true,)" : R"("relay_listed":false,)";
   return json_response(body + R"("attempts":)" + attempts_json(attempts) + '}');

@@ -56,5 +56,4 @@ export const isFinished = (event) => [2, 4].includes(event.publish_status);
 export const canRetry = (event) => event.publish_status === 3;
 export const isOpen = ({ state }) => ["waiting", "behind", "retrying", "dead"].includes(state);
 export const canCancel = (event) =>
-  (!event.recorded_delivery && [0, 3].includes(event.publish_status)) ||
-  (isFinished(event) && Boolean(event.deliveries?.some(isOpen)));
+  [0, 3].includes(event.publish_status) || (isFinished(event) && Boolean(event.deliveries?.some(isOpen)));

@@ -89,7 +89,6 @@ const kTexts = {
   shrinking: ["−{n}/s, empty in {time}", "每秒减少 {n}，{time}后清空"],
   no_minute_yet: ["counted from now on", "从现在开始统计"],
   scheduled: ["{n} more scheduled for later", "另有 {n} 个尚未到期"],
-  unwritten: ["{n} delivered, not yet written", "{n} 个已送达，尚未写入"],
   steady: ["steady", "平稳"],
   none: ["none", "无"],
   dead_wait: ["wait for a person", "等待人工处理"],
@@ -182,10 +181,6 @@ const kTexts = {
   was_delivered: ["Delivered", "送达"],
   was_cancelled: ["Cancelled", "取消"],
   lease_ends: ["Lease ends", "租约到期"],
-  next_unwritten: [
-    "It was delivered at {time}; its row is not written yet, and says pending until a relay writes it.",
-    "已于 {time} 送达；数据行尚未写入，在 relay 写入之前仍显示为待发布。",
-  ],
   next_succeeded: ["It was delivered.", "已送达。"],
   next_cancelled: ["It was given up and will not be delivered.", "已放弃，不再投递。"],
   next_too_late: ["It was cancelled too late, and may have arrived.", "取消得太晚，可能已经送达。"],

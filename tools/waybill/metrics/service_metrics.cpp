@@ -70,7 +70,7 @@ void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures
       page.sample(static_cast<double>(one.value),
                   {{"route", route.name}, {"endpoint", one.endpoint}, {"reason", one.reason}});
   if (figures == nullptr) return;
-  const std::vector<std::uint64_t> counts = backlog_by_route(*figures, filter_of(routes));
+  const std::vector<std::uint64_t> counts = count_by_route(figures->by_channel, filter_of(routes));
   page.metric("waybill_route_backlog_events", kGauge, "This many events of the backlog belong to a route.");
   for (std::size_t at = 0; at < routes.size(); ++at)
     page.sample(static_cast<double>(counts[at]), {{"route", routes[at].name}});

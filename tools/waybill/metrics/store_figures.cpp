@@ -366,10 +366,6 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
         figures->backlog.depth());
   count("waybill_scheduled_events", Type::gauge,
         "This many pending events are scheduled for later. They are not in the backlog.", figures->backlog.scheduled);
-  count("waybill_unwritten_events", Type::gauge,
-        "This many events are delivered, but their rows still say pending until a relay with --write-once updates "
-        "them. They are not in the backlog.",
-        figures->unwritten);
   const Duration age = figures->backlog.oldest ? figures->time - *figures->backlog.oldest : Duration{0};
   page.metric(
           "waybill_backlog_age_seconds", Type::gauge,

@@ -129,12 +129,8 @@ void add_reasons(const std::vector<Problem>& reasons, std::string& event_json) {
 
 std::uint64_t backlog_of(const StoreCounts& counts) {
   const Stats& stats = counts.stats;
-  const std::uint64_t rows = stats.of(Status::pending) - stats.scheduled + stats.of(Status::in_progress) +
-                             stats.of(Status::failed) - stats.dead;
-  // `unwritten` events were delivered in write-once mode, but their rows still say pending, so `rows` is too high. They
-  // can't be subtracted, because `stats` may be narrowed by a filter and they are counted for the whole store. The
-  // whole store's backlog, which leaves them out, serves as an upper bound instead.
-  return counts.unwritten == 0 ? rows : std::min(rows, counts.backlog.depth());
+  return stats.of(Status::pending) - stats.scheduled + stats.of(Status::in_progress) + stats.of(Status::failed) -
+         stats.dead;
 }
 
 ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, const std::vector<SourceLosses>& losses) {
@@ -145,7 +141,6 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
   if (stats.oldest_pending) age = age_of(*stats.oldest_pending, counts.time) / std::chrono::seconds{1};
   set_members(object, {{"dead", stats.dead},
                        {"scheduled", stats.scheduled, stats.scheduled > 0},
-                       {"unwritten", counts.unwritten, counts.unwritten > 0},
                        {"backlog", backlog_of(counts)},
                        {"oldest_pending_age_s", age},
                        {"unroutable", health.unroutable},

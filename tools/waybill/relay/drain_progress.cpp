@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "waybill/detail/wording.hpp"
-#include "waybill/write_once.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -58,10 +57,7 @@ void DrainProgress::show(const StepResult& total, const Session& store) noexcept
     backlog_count_task_.want();
     backlog_count_task_.run_if_due([&] {
       if (!connection_) connection_ = store.open(OpenMode::read_only);
-      // In write-once mode, the rows of delivered events say "pending" for a while, so the backlog includes them.
-      // The events left are the backlog minus those; max() keeps that unsigned difference from going below zero.
-      const std::uint64_t unwritten = count_unwritten(*connection_).events;
-      expected_total_ = done + std::max(connection_->backlog().depth(), unwritten) - unwritten;
+      expected_total_ = done + connection_->backlog().depth();
     });
   } catch (const StorageError&) {
     expected_total_.reset();  // The relay's workers log the error.

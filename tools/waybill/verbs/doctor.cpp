@@ -48,7 +48,6 @@ Finding backlog_finding(const StoreCounts& counts, std::span<const DestinationHe
   std::string depth = counted(counts.backlog.depth(), "unfinished event");
   if (const std::uint64_t more = totals.backlog - counts.backlog.depth(); more > 0)
     depth += " and " + std::to_string(more) + " for subscriptions";
-  if (counts.unwritten > 0) depth += " (and " + std::to_string(counts.unwritten) + " delivered but not yet written)";
   if (totals.scheduled > 0) depth += " (and " + std::to_string(totals.scheduled) + " scheduled for later)";
   const LongestWait wait = longest_wait(counts, routes);
   if (!wait.since) return {Level::ok, "backlog", depth, {}};

@@ -106,7 +106,7 @@ std::string readiness_problem(server::StorePool& stores, const server::Traffic& 
 /// Adds the current backlog to the history in the store. Relays do that too, but a backlog grows most while none runs.
 void record_backlog_history(IEventRepository& store, const server::Figures& figures) {
   add_to_history(store, figures.time,
-                 backlog_samples(figures.routes, backlog_by_route(figures, filter_of(figures.routes))));
+                 backlog_samples(figures.routes, count_by_route(figures.by_channel, filter_of(figures.routes))));
 }
 
 /// Implements --check. It builds what serve() would build, only to see whether that throws.

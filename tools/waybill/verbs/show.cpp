@@ -43,10 +43,6 @@ std::string final_outcome_text(const Event& event, IEventRepository& store) {
   if (is_cancelled_too_late(store, event))
     return "cancelled too late: a relay had taken it already, so it may have arrived" + archived;
   if (event.publish_status == Status::cancelled) return "cancelled: never delivered from here on" + archived;
-  // In write-once mode, a relay first notes a delivery in a separate record, and updates the event's row later.
-  if (const std::optional<Timestamp> recorded = recorded_delivery(store, event))
-    return "delivered at " + format_time(*recorded) +
-           "; its row is not written yet, and says pending until a relay writes it";
   return "succeeded: delivered at " + (event.published_time ? format_time(*event.published_time) : "?") +
          (event.retry_count > 0
               ? " after it had failed " + counted(static_cast<std::uint64_t>(event.retry_count), "time")
@@ -144,8 +140,6 @@ int run(const ShowOptions& options, const Session& session) {
   if constexpr (kWithSubscriptions) known = deliveries_of_event(*repository, *event);
   if (session.common.json) {
     std::string line = to_json(*event);
-    if (const std::optional<Timestamp> recorded = recorded_delivery(*repository, *event))
-      line.insert(line.size() - 1, R"(,"recorded_delivery":")" + format_time(*recorded) + '"');
     if (is_cancelled_too_late(*repository, *event)) line.insert(line.size() - 1, R"(,"cancelled_too_late":true)");
     if constexpr (kWithSubscriptions) add_deliveries(known, reasons, line);
     if (const auto handover = handover_of(*repository, *event)) add_handover(*event, *handover, line);

@@ -30,9 +30,6 @@ records each destination's state and last error in the store within a second of 
 down, the time shown for the next try is an estimate. A destination is shown as "up" only while a relay is known to run.
 The output ends with what else is stuck, and what to do about it.
 
-Unwritten events have been delivered by `relay --write-once`, but their rows still say pending until a relay updates
-them. They are not in the backlog, and their count ignores the filter.
-
 With --daily: events by the day they were created (UTC), as of the last `waybill rollup`, archived and purged ones
 included; --since and --until stand for whole days; the day of --until is included unless that time is exactly 00:00
 UTC.
@@ -120,7 +117,6 @@ void print_events(const StoreCounts& counts, const StoreHealth& health, bool is_
     row(to_string(status), stats.of(status), remark);
   }
   if (stats.scheduled > 0) row("scheduled", stats.scheduled, "of the pending: not due yet, and not in the backlog");
-  if (counts.unwritten > 0) row("unwritten", counts.unwritten, "of the pending: delivered, but not yet written");
   // The backlog's age is known only for the whole store.
   row("backlog", backlog_of(counts), is_filtered ? "" : oldest(counts.backlog.oldest));
   if (unroutable)

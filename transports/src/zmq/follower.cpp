@@ -68,8 +68,7 @@ bool Follower::look() try {
   is_following_ = is_following_ || leader;
   if (!is_following_) return false;
   // An event that a leader still holds comes later, and in its place. Once the leader is gone, it will be delivered
-  // again at a new position, and so holds up nothing. But one that it has delivered keeps its place, also while only a
-  // delivery record says so, and `in_progress` includes those.
+  // again at a new position, and so holds up nothing.
   if (!leader || !leader->empty()) wanted_.owner = leader.value_or("");
   led_until_ = leader ? Timestamp::max() : std::min(led_until_, store_->now());
   PublishedPage page = store_->published(wanted_);

@@ -196,7 +196,7 @@ std::vector<SettleStatus> RefusedRowHandler::complete(std::span<const Completion
   release_for_retry();
   const auto refused = [&](const Completion& event, const std::string& why) {
     skip_row(event.id, why);
-    return SettleStatus::locked;
+    return SettleStatus::fenced;
   };
   if (retry_queue_.empty()) return write_bisecting(events, write, refused);
   std::vector<Completion> tried;
@@ -206,7 +206,7 @@ std::vector<SettleStatus> RefusedRowHandler::complete(std::span<const Completion
     tried.push_back(events[at]);
     places.push_back(at);
   }
-  std::vector<SettleStatus> statuses(events.size(), SettleStatus::locked);
+  std::vector<SettleStatus> statuses(events.size(), SettleStatus::fenced);
   auto place = places.begin();
   for (const SettleStatus status : write_bisecting<Completion>(tried, write, refused)) statuses[*place++] = status;
   return statuses;
@@ -226,7 +226,7 @@ std::vector<ExpiredLease> RefusedRowHandler::list_expired_leases(
 // Lets claims see some skipped rows again, at most once a second. Each refusal is an error in the server's log, so it
 // begins with one row, and doubles the number for as long as none is refused.
 void RefusedRowHandler::release_for_retry() {
-  if (retry_queue_.empty() && retrying_ids_.empty()) return;
+  if (!has_refused_rows()) return;
   const SteadyTime now = std::chrono::steady_clock::now();
   if (now < next_retry_at_) return;
   next_retry_at_ = now + kRefusedRowRetryInterval;

@@ -40,12 +40,15 @@ class RefusedRowHandler {
   [[nodiscard]] ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request);
   /// An event whose success is refused becomes dead, so that it is not sent again. Other refused outcomes are `fenced`.
   [[nodiscard]] std::vector<SettleStatus> settle(std::span<const Settlement> settlements);
-  /// extend() and complete() answer `locked` for a refused row, so that the caller tries again later.
+  /// Answers `locked` for a refused row, so that the caller tries again later.
   [[nodiscard]] std::vector<SettleStatus> extend(std::span<const Token> tokens, const Write<Token>& write);
+  /// Answers `fenced` for a refused row, which stays pending.
   [[nodiscard]] std::vector<SettleStatus> complete(std::span<const Completion> events, const Write<Completion>& write);
   /// Returns up to `limit` of the expired leases that `find_expired` returns, leaving out those of skipped rows.
   [[nodiscard]] std::vector<ExpiredLease> list_expired_leases(
       std::size_t limit, const std::function<std::vector<ExpiredLease>(std::size_t)>& find_expired);
+  /// Returns whether rows are refused. Only claims skip those, so a write-once relay would send them again and again.
+  [[nodiscard]] bool has_refused_rows() const noexcept { return !retry_queue_.empty() || !retrying_ids_.empty(); }
   /// Reports a row that was refused to any relay, as long as its status and version stay the same.
   [[nodiscard]] std::vector<Finding> findings();
 

@@ -187,11 +187,4 @@ void SqlWriteOnceTable::erase_notes(std::span<const std::string> names) {
   });
 }
 
-bool SqlWriteOnceTable::set_notes(std::span<const Note> notes) {
-  open_store_.write("set note", [&] {
-    for (const Note& note : notes) open_store_.rows().set_note(note.name, note.text);
-  });
-  return true;
-}
-
 }  // namespace waybill::backends

@@ -39,7 +39,6 @@ class SqlWriteOnceTable : public IWriteOnceTable {
   std::optional<Timestamp> last_position() final;
   std::vector<std::string> note_names(std::string_view prefix) final;
   void erase_notes(std::span<const std::string> names) final;
-  bool set_notes(std::span<const Note> notes) final;
 
  private:
   OpenStore& open_store_;

@@ -76,8 +76,8 @@ namespace notes {
 /// + GROUP. A line `SINCE UNTIL BITS OWNER[\tBITS of each route]` for each relay with partitions. Lost: two relays may
 /// deliver the same events until they renew.
 inline constexpr Note<std::string> kPartitions{"partitions "};
-/// + `SENT.ID COUNT`. Ids and fingerprints (write_once/delivery_record.cpp), by a write-once relay. Lost: those events
-/// are delivered again.
+/// + `SENT.ID COUNT`. Ids and fingerprints (write_once/delivery_record.cpp), which relays up to 0.6.0 have left.
+/// Lost: those events are delivered again.
 inline constexpr std::string_view kDelivered = "delivered ";
 /// The head of the subscriptions (subscriptions/records.cpp), whose row is also their lock. Lost: the store seems to
 /// have none.

@@ -121,7 +121,8 @@ class IWriteOnceTable {
   [[nodiscard]] virtual UnclaimedEvents read_unclaimed(std::span<const std::int64_t> ids, std::size_t max_bytes) = 0;
   /// Applies Command::complete to the new events that have these ids and fingerprints, and returns a status for each
   /// in order. A row that has succeeded already counts as applied, so that the call can be repeated. It waits for no
-  /// row that others have locked. For `purge` see WriteOnceOptions.
+  /// row that others have locked. A row that the database refuses to change counts as fenced. For `purge` see
+  /// WriteOnceOptions.
   [[nodiscard]] virtual std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) = 0;
   /// Returns the time of the last replay position (published.hpp), or nullopt if the store was never replayed.
   [[nodiscard]] virtual std::optional<Timestamp> last_position() = 0;
@@ -133,12 +134,6 @@ class IWriteOnceTable {
   /// Returns the names of the notes that begin with `prefix`, in ascending order.
   [[nodiscard]] virtual std::vector<std::string> note_names(std::string_view prefix) = 0;
   virtual void erase_notes(std::span<const std::string> names) = 0;
-  struct Note {
-    std::string name;
-    std::string text;
-  };
-  /// Sets all the notes in one commit. A store that has no commits to save sets none, and returns false.
-  [[nodiscard]] virtual bool set_notes(std::span<const Note> /*notes*/) { return false; }
 };
 
 }  // namespace waybill

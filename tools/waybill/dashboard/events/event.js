@@ -30,7 +30,6 @@ function outcome(event) {
   if (state === "succeeded" && missing.length > 0)
     return t("next_undelivered", { names: missing.map((one) => `${one.subscription} (${t(one.state)})`).join(", ") });
   if (event.handover && !event.deliveries) return t(event.handover.state === "none" ? "next_nobody" : "next_archived");
-  if (event.recorded_delivery) return t("next_unwritten", { time: zoned(event.recorded_delivery) });
   if (event.cancelled_too_late) return t("next_too_late");
   if (!isFinished(event)) return "";
   return t(state === "succeeded" && event.deliveries ? "next_subscribed" : `next_${state}`);
@@ -46,7 +45,7 @@ function steps(event) {
   // The last attempt may be among those above: they have the time of their end.
   add("was_tried", event.last_publish_time, !event.attempts.some((one) => one.time >= event.last_publish_time));
   const isShared = event.deliveries || event.handover;
-  add(isShared ? "route_done" : "was_delivered", event.published_time ?? event.recorded_delivery);
+  add(isShared ? "route_done" : "was_delivered", event.published_time);
   add("was_cancelled", event.update_time, state === "cancelled");
   add("lease_ends", event.lock_until, state === "in_progress");
   add("next_try", event.next_retry_time, state === "failed" || state === "pending");

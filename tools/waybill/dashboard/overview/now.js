@@ -94,10 +94,9 @@ const droppedClasses = () =>
 function setFigures(figures, stats, trend) {
   const remark = trend.text(stats.problems?.some(({ kind }) => kStuck.includes(kind)));
   const waiting = waitingDeliveries(stats);
-  const unwritten = stats.unwritten && t("unwritten", { n: stats.unwritten });
   const later = (stats.scheduled ?? 0) + ofSubscriptions(stats, (one) => one.scheduled);
   const scheduled = later > 0 && t("scheduled", { n: later });
-  const parts = [waiting > 0 && amount(stats.backlog, waiting), remark, scheduled, unwritten];
+  const parts = [waiting > 0 && amount(stats.backlog, waiting), remark, scheduled];
   figures.backlog.set(count(stats.backlog + waiting), parts.filter(Boolean).join("; "));
   const ages = [stats.backlog_age_s, ...(stats.subscriptions ?? []).map((one) => one.figures.oldest_age_s)];
   const age = Math.max(...ages.map((one) => one ?? -1));
