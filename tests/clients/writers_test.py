@@ -145,11 +145,11 @@ def trial(agents, kind, url, setting):
     chance, importer = random.Random(SEED), agents[WRITERS]
     waybill("init", url)
     run_sql(url, "CREATE TABLE orders (id INT PRIMARY KEY)")
-    timeout = f"SET lock_timeout = '{PATIENCE}s'" if kind == "postgres" else f"SET innodb_lock_wait_timeout = {PATIENCE}"
+    timeout = "SET lock_timeout = '{}s'" if kind == "postgres" else "SET innodb_lock_wait_timeout = {}"
     for agent in agents:
         agent.do("connect", driver=agent.do("drivers")[DIALECTS[kind]][0], url=url)
         agent.do("begin")
-        for sql in filter(None, (timeout, setting)):
+        for sql in filter(None, (timeout.format(PATIENCE), setting)):
             agent.do("sql", sql=sql)
         agent.do("commit")
     writers = [Writer(agent, str(place), chance) for place, agent in enumerate(agents[:WRITERS])]

@@ -15,7 +15,7 @@ TESTED_ELSEWHERE = {
     "lock_for_writing": "tests/backends/outbox_test.cpp",
     **dict.fromkeys(["lock_aggregates", "more_locks_than", "forget_locks"],
                     "tests/mysql/outbox_changes_test.cpp, tests/postgres/outbox_changes_test.cpp"),
-    **dict.fromkeys(["any_number_taken", "add_lock_spacers", "lacks_lock_spacers"],
+    **dict.fromkeys(["look_at_numbers", "add_lock_spacers", "lacks_lock_spacers"],
                     "tests/mysql/outbox_changes_test.cpp"),
     "old_transactions": "tests/mysql/doctor_test.cpp",
     **dict.fromkeys(["lock_holders", "open_transactions", "stuck_commits"],

@@ -39,14 +39,16 @@ class LookingWriter final : public Writer {
  private:
   Rows rows_to_insert(Statements& statements, const Rows& rows) override {
     const auto number = [&](std::size_t index) { return std::string_view(events_[index].event_no); };
-    bool is_any_taken = false;
+    bool is_any_in_outbox = false;
+    bool has_archived_events = false;
     backends::in_parts(rows, [&](auto part) {
-      Statement& look = statements.get_list(sql::mysql::any_number_taken, part.size());
-      is_any_taken |= first_integer(look.add_list(part, number).add_list(part, number)) == 1;
+      const Query row(statements.get_list(sql::mysql::look_at_numbers, part.size()).add_list(part, number));
+      if (!row->next()) return;
+      is_any_in_outbox |= row->integer(0) != 0;
+      has_archived_events |= row->integer(1) != 0;
     });
-    if (!is_any_taken) return rows;
-    const Rows not_in_outbox = resolve_already_stored(statements, rows, "find_numbers");
-    return resolve_already_stored(statements, not_in_outbox, "find_archived_numbers");
+    const Rows rest = is_any_in_outbox ? resolve_already_stored(statements, rows, "find_numbers") : rows;
+    return has_archived_events ? resolve_already_stored(statements, rest, "find_archived_numbers") : rest;
   }
 
   bool run_insert(Statements& statements, Statement& insert, std::span<const std::size_t> rows) override {

@@ -29,12 +29,13 @@ WHERE id >= ? ORDER BY id LIMIT ?
 -- A row if more than ? events match the conditions, which {index} answers alone.
 SELECT id FROM biz_outbox_event FORCE INDEX ({index}) WHERE {conditions} LIMIT 1 OFFSET ?
 
--- name: any_number_taken
--- numbers…, numbers…. `look` in sql/clients/mysql.sql explains the comments.
+-- name: look_at_numbers
+-- numbers…: whether the outbox has one of them, and whether anything is archived. `look` in sql/clients/mysql.sql
+-- explains the comments.
 SELECT EXISTS (SELECT 1 FROM biz_outbox_event WHERE event_no IN ({list})
         /*!80000 AND @@transaction_isolation <> 'SERIALIZABLE' */
-        /*M!110100 AND @@transaction_isolation <> 'SERIALIZABLE' */)
-    OR EXISTS (SELECT 1 FROM biz_outbox_event_archive WHERE event_no IN ({list}))
+        /*M!110100 AND @@transaction_isolation <> 'SERIALIZABLE' */),
+    EXISTS (SELECT 1 FROM biz_outbox_event_archive)
 
 -- name: find_numbers
 -- LIMIT, here and below: more than any list has, instead of the sql_select_limit of a caller's session.

@@ -37,6 +37,21 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
   triggers_sql_ = render("copy_triggers");
 }
 
+namespace {
+
+/// Returns the columns by which rows are copied that the trigger has not seen. A key that the writers give says less
+/// about their order than their time does.
+std::vector<std::string> order_of_copying(Statements& statements, const TableModel& model, const TableFacts& original,
+                                          std::vector<std::string> key) {
+  if (!model.order.empty())
+    key.insert(key.begin(), model.order);
+  else if (model.columns.contains("create_time") && !are_keys_generated(statements, original, key))
+    key.insert(key.begin(), model.columns.at("create_time"));
+  return key;
+}
+
+}  // namespace
+
 // Builds the fragments for copies.sql. {copied} lists the copied columns, and {copied_values} converts the values of
 // `t` for them. Three fragments are join conditions:
 // - {copy_of} finds the copy of a given row, and can use the index of the copies.
@@ -47,13 +62,7 @@ void RowCopies::build_sql_fragments() {
   for (Column& copy : copies_facts_.columns)
     if (const Column* original = original_facts_.column(copy.name))
       copy.is_copy_of_integer_column = holds_integers(*original);
-  std::vector<std::string> order = key_;
-  // The trigger copies rows as they are written. For those that it has not seen, a key that the writers give says less
-  // about the order than their time does.
-  if (!model_.order.empty())
-    order.insert(order.begin(), model_.order);
-  else if (model_.columns.contains("create_time") && !are_keys_generated(statements_, original_facts_, key_))
-    order.insert(order.begin(), model_.columns.at("create_time"));
+  const std::vector<std::string> order = order_of_copying(statements_, model_, original_facts_, key_);
   std::vector<std::string> values;
   std::vector<std::string> links;
   std::vector<std::string> back_links;

@@ -75,7 +75,7 @@ export function lockNames(names: string[]): Statement {
   return statement("mysql", "lock", names, names.length, [], []);
 }
 
-/** Returns the INSERT of one event without an id. On PostgreSQL it first locks the aggregate `toLock`, if there is one. */
+/** Returns the INSERT of one event without an id. On PostgreSQL it first locks any aggregate `toLock`. */
 export function insertOne(dialect: Dialect, row: Row, toLock?: string): Statement {
   const values = [
     row.event_no, row.aggregate_type, row.aggregate_id, row.event_type, row.event_version, row.event_source,
