@@ -96,6 +96,47 @@ TEST_CASE_METHOD(BareWindow, "a receiver that is down gets one request at first,
   SECTION("a batch") { CHECK(window.begin_batch().size() == 2); }
 }
 
+TEST_CASE_METHOD(BareWindow, "a follower that meets a rate limit in a probe is never passed") {
+  using Kind = Outcome::Kind;
+  Outcome overloaded = Outcome::unavailable("HTTP 503 or 429");
+  overloaded.in_doubt = overloaded.overloaded = true;
+  const int variant = GENERATE(0, 1, 2);
+  overloaded.never_counts = variant == 1;
+  (void)window.add(events_of({"a", "a", "a"}), {.dead_head = DeadHead::skip,
+                                                .budget_per_delivery = 10s,
+                                                .flow_time_at_zero = kNow,
+                                                .probe_roles = {{true, 1}, {true, 0}, {true, 0}}});
+  const auto answer = [&](std::int64_t id, const Outcome& outcome) {
+    BegunEvent* const one = window.begin_next();
+    REQUIRE(one != nullptr);
+    REQUIRE(one->event->id == id);
+    window.end(*one, outcome);
+  };
+  const bool is_head_overloaded = variant == 2;
+  answer(1, is_head_overloaded ? overloaded : Outcome::retry("HTTP 500"));
+  answer(2, overloaded);
+  REQUIRE(window.begin_next() == nullptr);
+  if (is_head_overloaded) {
+    CHECK(window.take_ended().at(0).outcomes.size() == 3);
+    return;
+  }
+  CHECK(window.time_to_paced_start() == 1s);
+  now += 1s;
+  SECTION("it arrives") {
+    answer(2, Outcome::delivered());
+    const std::vector<Outcome> outcomes = window.take_ended().at(0).outcomes;
+    CHECK(outcomes.at(0).kind == Kind::rejected);
+    CHECK(outcomes.at(1).kind == Kind::delivered);
+  }
+  SECTION("it is refused again") {
+    answer(2, overloaded);
+    const std::vector<Outcome> outcomes = window.take_ended().at(0).outcomes;
+    CHECK(outcomes.at(0).kind == Kind::retry);
+    CHECK(outcomes.at(1).kind == (overloaded.never_counts ? Kind::unavailable : Kind::not_attempted));
+    CHECK(outcomes.at(2).kind == Kind::not_attempted);
+  }
+}
+
 TEST_CASE_METHOD(BareWindow, "a sender waits for answers only until the rate lets the next event begin") {
   CHECK(window.await_paced_start(1s) == 1s);
   Outcome overloaded = Outcome::unavailable("HTTP 429");

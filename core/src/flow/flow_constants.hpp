@@ -67,6 +67,8 @@ inline constexpr std::size_t kFollowersPerProbeScale = 4;
 inline constexpr Duration kTimePerProbeScale = 4s;
 inline constexpr Duration kLongestFollowerProbe = 1min;
 inline constexpr unsigned kLargestProbeScale = 256;
+/// A follower that is refused for overload waits at least this long. Most rate limits count the requests of a second.
+inline constexpr Duration kProbeOverloadPause = 1s;
 /// A probe begins at this scale if other events have just arrived, so that an outage is unlikely.
 inline constexpr unsigned kProbeScaleWithoutOutage = 4;
 /// A failure without an answer may show the receiver as it was when the request began. So the request's length counts

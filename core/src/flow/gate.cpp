@@ -256,7 +256,7 @@ Gate::Decision Gate::begin(const Event& event, SenderLoad& sender, std::size_t b
     if (under_way >= flow.concurrency_limit()) return true;
     const Duration wait = flow.next_send_time(under_way) - moment.time;
     if (batch != 0 || wait <= Duration{0}) return false;
-    sender.next_paced_start = std::min(sender.next_paced_start.value_or(Timestamp::max()), time + wait);
+    sender.wait_until(time + wait);
     return true;
   };
   if (is_at_limit(whole, sender.in_flight)) return Decision::destination_at_limit;

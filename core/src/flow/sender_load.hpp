@@ -2,6 +2,7 @@
 // What a worker keeps for Gate::begin() and Gate::end(). Deliveries under way are counted for each worker alone, as its
 // slots are.
 
+#include <algorithm>
 #include <map>
 
 #include "flow/flow_control.hpp"
@@ -17,9 +18,11 @@ struct SenderLoad {
   bool probes_followers{false};       ///< See FlowSettings.
   std::size_t in_flight{0};
   std::map<Endpoint, std::size_t> in_flight_by_endpoint{};
-  /// If the rate or the slow start has made an event wait, the earliest time at which such an event may begin. The
-  /// worker resets it when it has taken note.
+  /// If the rate, the slow start or a probe has made an event wait, the earliest time at which such an event may begin.
+  /// The worker resets it when it has taken note.
   std::optional<Timestamp> next_paced_start{};
+
+  void wait_until(Timestamp time) noexcept { next_paced_start = std::min(next_paced_start.value_or(time), time); }
 };
 
 /// What Gate::begin() has found out about one delivery.

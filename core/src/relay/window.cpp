@@ -328,6 +328,9 @@ Gate::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration
   Gate::Decision answer = Gate::Decision::give_back;
   if (is_delivery_paused()) {
     entry.outcome.reason = "the relay stops, or its destination was paused";
+  } else if (entry.not_before > now) {
+    sender_load_.wait_until(flow_time_at_zero_ + *entry.not_before);
+    answer = Gate::Decision::wait;
   } else {
     answer = gate_ != nullptr
                  ? gate_->begin(*entry.claimed, sender_load_, together, flow_time_at_zero_ + now, entry.ticket)

@@ -172,6 +172,7 @@ class Window final : public IWindow {
     bool is_follower{false};        ///< It began while the one before it was under way, by begin_follower().
     bool is_superseded{false};      ///< See mark_superseded().
     ProbeRole probe{};
+    std::optional<Duration> not_before{};  ///< See postpone_follower().
     DeliveryTicket ticket{};
     EndedEvents::Times times{};
     Outcome outcome{};
@@ -205,9 +206,10 @@ class Window final : public IWindow {
   void release_waiting_events(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
   void advance_aggregate(Aggregate& aggregate, Duration now);
-  // These three are in window_probes.cpp.
+  // These four are in window_probes.cpp.
   [[nodiscard]] static bool is_probed(const Aggregate& aggregate) noexcept;
   [[nodiscard]] static Duration start_deadline_of(const Entry& entry) noexcept;
+  static void postpone_follower(Entry& follower, Duration now);
   [[nodiscard]] bool continue_probe(Aggregate& aggregate, Duration now);
   void remove(Entry& entry, Duration now);
   void set_ready(Entry& entry, bool is_ready);

@@ -8,6 +8,9 @@
 //  - If that one has arrived, all before it are dead. They may not be sent again, for they would come out of order.
 //  - Otherwise the head's failure is an ordinary one, and the followers go back to the store as if they were not sent.
 //
+// A follower that is refused for overload is never passed, since the probe's own pace may be the cause. It is sent once
+// more after a pause, or each probe might meet the receiver's rate limit at the same follower.
+//
 // All these outcomes end together, so they are recorded in one transaction.
 
 #include <algorithm>
@@ -41,16 +44,34 @@ Duration Window::start_deadline_of(const Entry& entry) noexcept {
          std::min<Duration>(head.probe.scale * kTimePerProbeScale, kLongestFollowerProbe);
 }
 
+// Makes the follower wait again, if it may be sent once more within the probe's time. A batch is never paced. If the
+// head was refused for overload too, this may be an outage, and a longer probe would more often meet its end.
+void Window::postpone_follower(Entry& follower, Duration now) {
+  Outcome& outcome = follower.outcome;
+  const Duration due = now + std::max(outcome.retry_after.value_or(Duration{0}), flow_constants::kProbeOverloadPause);
+  const bool may_wait = follower.ticket.start.supports_pacing && !follower.aggregate->first->outcome.overloaded;
+  if (may_wait && !follower.not_before && due < start_deadline_of(follower)) {
+    follower.state = State::waiting;
+    follower.not_before = due;
+    outcome = {};
+  } else if (may_be_fault_of_event(outcome)) {
+    outcome = Outcome::not_attempted(std::move(outcome.reason));
+  }
+}
+
 // Returns true while the probe goes on. Otherwise the outcomes are final, and the caller ends their events.
 bool Window::continue_probe(Aggregate& aggregate, Duration now) {
   Entry& head = *aggregate.first;
+  const auto is_throttled = [&](const Entry& one) { return &one != &head && one.outcome.overloaded; };
   std::size_t failures = 0;
   Entry* next = &head;
   for (; next != nullptr && next->state == State::awaiting_predecessor && next->probe.may_be_passed &&
-         may_be_fault_of_event(next->outcome);
+         may_be_fault_of_event(next->outcome) && !is_throttled(*next);
        next = next->next_in_aggregate)
     ++failures;
   if (failures == 0) return false;
+  if (next != nullptr && next->state == State::awaiting_predecessor && is_throttled(*next))
+    postpone_follower(*next, now);
   if (next != nullptr && next->state == State::under_way) return true;
   if (next != nullptr && next->state == State::waiting) {
     bool goes_on = failures <= head.probe.scale * flow_constants::kFollowersPerProbeScale;
