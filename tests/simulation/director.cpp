@@ -162,7 +162,9 @@ class Director {
   }
 
   void await_good_readings() {
-    const auto is_missing = [](const auto& entry) { return !entry.second.is_bad && !entry.second.has_arrived; };
+    const auto is_missing = [](const auto& entry) {
+      return !entry.second.is_bad && !entry.second.has_arrived && !entry.second.is_taken_back;
+    };
     // While nothing arrives, an aggregate with only bad events gets its share of the probes.
     std::set<const Line*> all_bad;
     for (const auto& [key, owed] : world_.deliveries.all()) all_bad.insert(owed.line);
