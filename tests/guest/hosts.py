@@ -91,7 +91,7 @@ def name_of(url):
 
 def tool(*words, stdin=""):
     """Runs a program of the database's vendor, and returns its output."""
-    done = run(*words, stdin=stdin, status=None)
+    done = run(*words, stdin=stdin, status=None, errors="surrogateescape")  # A dump has the raw bytes of hashes.
     if done.returncode != 0:
         errors = [line for line in done.stderr.splitlines() if "error" in line.lower()]
         raise Refused(f"{Path(words[0]).name}: {errors[0] if errors else done.stderr.strip()}")

@@ -10,7 +10,7 @@ BLOCKS = {"sqlite": "sql", "mysql": "mysql", "postgres": "pgsql"}
 
 def listed_objects(life):
     """The kinds and names that the page has for this store and table."""
-    holds = {"always": True, "PostgreSQL": life.dialect == "postgres", "MySQL and MariaDB": life.dialect == "mysql",
+    holds = {"always": True, "PostgreSQL": life.dialect == "postgres", "servers": life.dialect != "sqlite",
              "existing table": bool(life.layout.mapping), "no status": life.layout.deletes}
     rows = re.findall(r"^\| (\w+) \| (`.*?`) \| (.*?) \|", PAGE.read_text().split("\n## ")[1], re.MULTILINE)
     return {(kind, name) for kind, names, where in rows if all(holds[condition] for condition in where.split(", "))
