@@ -36,7 +36,8 @@ def play(stack, program, kind):
     with server.session() as blocker:
         blocker("LOCK TABLES biz_outbox_event READ")
         order(range(40, 60))
-        await_count("information_schema.processlist WHERE LOCATE('INSERT INTO biz_outbox_event', info) = 1", 1)
+        await_count("information_schema.processlist WHERE LOCATE('INSERT INTO biz_outbox_event', info) > 0 "
+                    "AND id <> CONNECTION_ID()", 1)
         server.kill()
     server.start()
     said, _ = service.communicate(timeout=2 * PATIENCE)
