@@ -100,6 +100,24 @@ TEST_CASE_METHOD(PooledConnection,
   CHECK(numbers_in("biz_event_inbox") == "c");
 }
 
+TEST_CASE_METHOD(PooledConnection, "after a reconnect an outbox closes no statement of the application's") {
+  // MariaDB goes on counting statements in a thread that it uses again. Without a cache, both sessions begin at 1.
+  const std::string cache_size = database.value("SELECT @@thread_cache_size");
+  program.run("SET GLOBAL thread_cache_size = 0");
+  (void)program.attempt("FLUSH THREADS");
+  renew_session("reconnect");
+  request("a");
+  renew_session("reconnect");
+  program.run("SET GLOBAL thread_cache_size = " + cache_size);
+  std::vector<std::shared_ptr<MYSQL_STMT>> own;
+  for (int count = 0; count < 20; ++count) {
+    own.emplace_back(mysql_stmt_init(handle), mysql_stmt_close);
+    REQUIRE(mysql_stmt_prepare(own.back().get(), "DO 1", 4) == 0);
+  }
+  request("b");
+  for (const auto& statement : own) CHECK(mysql_stmt_execute(statement.get()) == 0);
+}
+
 TEST_CASE_METHOD(PooledConnection, "a new session with another character set is refused until that is mended") {
   if (GENERATE(false, true)) request("a");
   renew_session("reset");

@@ -129,7 +129,10 @@ class Prepared final : public Statement {
  private:
   struct Close {
     void operator()(MYSQL_STMT* statement) const noexcept {
-      if (statement != nullptr) mysql_stmt_close(statement);
+      if (statement == nullptr) return;
+      // After a reconnect, MariaDB's library would close this id in the new session, where it may be the application's.
+      if (mysql_stmt_errno(statement) == kServerLost) statement->stmt_id = 0;
+      mysql_stmt_close(statement);
     }
   };
   struct Parameter {
