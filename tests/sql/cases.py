@@ -16,7 +16,6 @@ NEEDED = ("event_no aggregate_type aggregate_id event_type event_version event_s
 # What the stores fill in is the contract suite's matter; here each name is some condition of its own. The archive
 # stands for an adopted table.
 NAMES = {
-    "past_snapshot": "",
     "columns": ", ".join(["id", *NEEDED]), "what": "id", "lean": "id", "list": SOME_JSON[1:-1], "index": "",
     "table": "biz_outbox_event", "direction": "ASC", "order": "next_retry_time, id", "fresh": "", "kept": "",
     "page": "retry_count < 2", "filter": "version = 1", "conditions": "version = 1",

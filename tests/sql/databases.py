@@ -26,7 +26,7 @@ MICROSECOND = datetime.timedelta(microseconds=1)
 
 
 def statements(dialect):
-    return {name: " ".join(re.sub("(?m)^--.*", "", text).split())
+    return {name: " ".join(re.sub(r"(?m)^--.*|\{past_snapshot\}", "", text).split())
             for path in sorted([*(SQL / dialect / "queries").glob("*.sql"), *(SQL / "common").glob("*.sql")])
             for name, text in (part.split("\n", 1) for part in path.read_text().split("\n-- name: ")[1:])}
 
