@@ -49,6 +49,7 @@ class Writer:
 
     def expect(self, wanted, op, **members):
         answer = self.agent.do(op, **members)["result"]
+        answer = [one["result"] for one in answer] if op == "append_all" else answer
         assert answer == wanted, f"writer {self.name}, {op} {members}: {answer}, but expected {wanted}"
 
     def event(self, **members):
@@ -61,8 +62,7 @@ class Writer:
 
     def append_list(self):
         events, repeats = [self.event(), self.event()], self.kept_timers[-1:]
-        wanted = [{"result": "inserted"}] * 2 + [{"result": "duplicate"}] * len(repeats)
-        self.expect(wanted, "append_all", events=events + repeats)
+        self.expect(["inserted"] * 2 + ["duplicate"] * len(repeats), "append_all", events=events + repeats)
         self.new += events
 
     def repeat(self):
