@@ -101,7 +101,7 @@ func isInserting(t *testing.T, s *store.Store) (found bool) {
 	columns[3], columns[7] = &database, &info
 	for !found && rows.Next() {
 		check(t, rows.Scan(columns...))
-		found = strings.HasSuffix(s.URL, "/"+database.String) && strings.HasPrefix(info.String, "INSERT")
+		found = strings.HasSuffix(s.URL, "/"+database.String) && strings.Contains(info.String, "INSERT")
 	}
 	return found
 }

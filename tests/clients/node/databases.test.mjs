@@ -14,7 +14,7 @@ async function isInserting(observer, dialect) {
   }
   // MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
   const [{ name }] = await observer.run("SELECT DATABASE() AS name");
-  return (await observer.run("SHOW PROCESSLIST")).some(({ db, Info }) => db === name && Info?.startsWith("INSERT"));
+  return (await observer.run("SHOW PROCESSLIST")).some(({ db, Info }) => db === name && Info?.includes("INSERT"));
 }
 
 async function untilInserting(observer, dialect) {

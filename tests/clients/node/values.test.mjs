@@ -174,7 +174,7 @@ test("a Knex transaction is not taken for a query function", async () => {
 test("append begins again if the stored event vanishes, but not for ever", async () => {
   const answers = [0, [], 1];
   assert.deepEqual(await outbox.append(() => answers.shift(), paid()), { status: "inserted" });
-  await assert.rejects(outbox.append((sql) => (sql.startsWith("INSERT") ? 0 : []), paid()), { code: "busy" });
+  await assert.rejects(outbox.append((sql) => (sql.includes("INSERT") ? 0 : []), paid()), { code: "busy" });
 });
 
 test("isWaybillTable knows every table of the schema", () => {

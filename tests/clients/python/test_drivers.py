@@ -191,7 +191,7 @@ class Races(unittest.TestCase):
             pid = connection.info.backend_pid
             return stores.run_sql(url, f"SELECT 1 FROM pg_locks WHERE NOT granted AND pid = {pid}")
         # MySQL 9 fails a query of information_schema.processlist while any session's statement holds an emoji.
-        return re.search(rf"^{connection.thread_id()}\t.*\tINSERT", stores.run_sql(url, "SHOW PROCESSLIST"), re.M)
+        return re.search(rf"^{connection.thread_id()}\t.*\bINSERT", stores.run_sql(url, "SHOW PROCESSLIST"), re.M)
 
     def wait_until_blocked(self, url, connection, pending):
         stores.eventually(lambda: pending.done() or self.is_blocked(url, connection), "the append to wait")

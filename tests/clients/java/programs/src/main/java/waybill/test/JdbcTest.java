@@ -93,7 +93,7 @@ class JdbcTest {
         try (Statement show = watcher.createStatement(); ResultSet sessions = show.executeQuery("SHOW PROCESSLIST")) {
             while (sessions.next()) {
                 String statement = String.valueOf(sessions.getString("Info"));
-                if (name.equals(sessions.getString("db")) && statement.startsWith("INSERT")) return true;
+                if (name.equals(sessions.getString("db")) && statement.contains("INSERT")) return true;
             }
         }
         return false;
