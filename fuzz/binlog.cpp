@@ -2,7 +2,7 @@
 // says, and as a value of binary JSON.
 
 #include "fuzz.hpp"
-#include "mysql/log/binlog_parser.hpp"
+#include "features/log/mysql/binlog_parser.hpp"
 #include "waybill/json.hpp"
 
 namespace waybill::fuzz {

@@ -10,7 +10,7 @@
 #include "config/config_file.hpp"
 #include "config/guesses.hpp"
 #include "daemon/reload.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 
 // Nothing is reloaded here, so no text is kept for a way back.
 std::string waybill::cli::read_settings(const std::string& path, std::string_view what) {

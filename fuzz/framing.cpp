@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "fuzz.hpp"
-#include "waybill/transports/detail/event_reader.hpp"
+#include "transports/internal/event_reader.hpp"
 
 namespace waybill::fuzz {
 namespace {

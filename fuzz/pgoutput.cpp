@@ -1,10 +1,10 @@
 // What PostgreSQL sends of a table and its rows, and the times and positions that any log's reader parses.
 
-#include "postgres/log/pgoutput.hpp"
+#include "features/log/postgres/pgoutput.hpp"
 
 #include "fuzz.hpp"
-#include "log/log_position.hpp"
-#include "log/log_times.hpp"
+#include "features/log/log_position.hpp"
+#include "features/log/log_times.hpp"
 
 namespace waybill::fuzz {
 

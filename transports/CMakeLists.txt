@@ -1,46 +1,35 @@
 # No static object may have a destructor: a service in a global of the host program would outlive it.
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
-waybill_library(transports SOURCES
-  src/broker/binding.cpp
-  src/broker/broker_consumer.cpp
-  src/broker/broker_transport.cpp
-  src/broker/catalog.cpp
-  src/broker/partition_position.cpp
-  src/broker/message_mapping.cpp
-  src/broker/message_template.cpp
-  src/broker/name_template.cpp
-  src/broker/settings.cpp
-  src/builtin.cpp
-  src/common/event_line.cpp
-  src/common/store_origin.cpp
-  src/confined/allowed_destinations.cpp
-  src/confined/confined.cpp
-  src/confined/ip_address.cpp
-  src/connectors.cpp
-  src/exec/exec_transport.cpp
-  src/handler/handler_relay.cpp
-  src/handler/handler_transport.cpp
-  src/stdout/line_transport.cpp
-  src/survey.cpp
-  src/broker/durability.cpp)
+waybill_library(transports)
+waybill_sources(waybill_transports src COLD builtin connectors)
+waybill_sources(waybill_transports src/common HOT event_line COLD store_origin)
+waybill_sources(waybill_transports src/local HOT exec_transport handler_transport line_transport COLD handler_relay)
+waybill_sources(waybill_transports src/brokers
+  HOT binding broker_consumer broker_transport catalog message_mapping message_template name_template
+    partition_position
+  COLD durability settings)
+waybill_sources(waybill_transports src/features/confined COLD allowed_destinations confined ip_address)
+waybill_sources(waybill_transports src/features/setup COLD survey)
 target_include_directories(waybill_transports PRIVATE src)
 target_link_libraries(waybill_transports PUBLIC waybill::core)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
-  target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+  waybill_sources(waybill_transports src/features/subscriptions)
+else()
+  waybill_sources(waybill_transports src/features/subscriptions COLD left_out)
 endif()
-add_subdirectory(src/source)
+add_subdirectory(src/sources)
 if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_HANDLERS)
-  add_subdirectory(src/handler_pipe)
+  add_subdirectory(src/local/handler_pipe)
 endif()
 # A program can replace the list of brokers, as tests/sources does, or the HTTP client, as the simulation does, only if
 # that is an object of its own.
-set_source_files_properties(src/broker/catalog.cpp src/http/http_client.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(src/brokers/catalog.cpp src/http/http_client.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# The switch WAYBILL_WITH_<name> for src/<name>/; by default it is on where the client's header is found. The library
-# itself is not linked but loaded at first use (waybill/detail/shared_library.hpp).
+# The switch WAYBILL_WITH_<name> for src/brokers/<name>/; by default it is on where the client's header is found. The
+# library itself is not linked but loaded at first use (core/internal/shared_library.hpp).
 function(waybill_broker name)
-  cmake_parse_arguments(ARG "" "HEADER;PACKAGE" "" ${ARGN})
+  cmake_parse_arguments(ARG "" "HEADER;PACKAGE" "HOT;COLD" ${ARGN})
   if(DEFINED WAYBILL_WITH_${name} AND NOT WAYBILL_WITH_${name})
     return()
   endif()
@@ -61,16 +50,24 @@ function(waybill_broker name)
   endif()
   option(WAYBILL_WITH_${name} "Build the transport and the consumer for ${scheme}:" ON)
   if(WAYBILL_WITH_${name})
-    add_subdirectory(src/${scheme})
+    waybill_sources(waybill_transports src/brokers/${scheme} HOT ${ARG_HOT} COLD ${ARG_COLD})
+    target_link_libraries(waybill_transports PRIVATE nlohmann_json::nlohmann_json)
     target_include_directories(waybill_transports SYSTEM PRIVATE ${WAYBILL_${name}_INCLUDE_DIR})
-    set_property(SOURCE src/broker/durability.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
+    set_property(SOURCE src/brokers/durability.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
   endif()
 endfunction()
 
-waybill_broker(AMQP HEADER amqp.h PACKAGE librabbitmq-dev)
-waybill_broker(MQTT HEADER mqtt_protocol.h PACKAGE libmosquitto-dev)
-waybill_broker(KAFKA HEADER librdkafka/rdkafka.h PACKAGE librdkafka-dev)
-waybill_broker(NATS HEADER nats/nats.h PACKAGE libnats-dev)
+waybill_broker(AMQP HEADER amqp.h PACKAGE librabbitmq-dev
+  HOT amqp_broker amqp_consumer amqp_read_position
+  COLD amqp_connection)
+waybill_broker(MQTT HEADER mqtt_protocol.h PACKAGE libmosquitto-dev
+  HOT mqtt_broker mqtt_consumer mqtt_numbering mqtt_session)
+waybill_broker(KAFKA HEADER librdkafka/rdkafka.h PACKAGE librdkafka-dev
+  HOT kafka_broker kafka_consumer kafka_producer partition_reader
+  COLD bearer_token kafka_client kafka_durability kafka_group kafka_settings)
+waybill_broker(NATS HEADER nats/nats.h PACKAGE libnats-dev
+  HOT nats_broker nats_consumer nats_durable_consumer nats_read_position
+  COLD nats_connection nats_durability)
 
 # As for a broker: on by default where the header is found, so that a project that builds us needs no new package.
 find_path(WAYBILL_MUSTACHE_INCLUDE_DIR kainjow/mustache.hpp DOC "Kainjow Mustache (Debian: libkainjow-mustache-dev)")
@@ -82,10 +79,7 @@ else()
   message(STATUS "waybill: without payload shaping, which needs kainjow/mustache.hpp (Debian: libkainjow-mustache-dev)")
 endif()
 if(WAYBILL_WITH_SHAPING)
-  target_sources(waybill_transports PRIVATE
-    src/shaping/body_template.cpp
-    src/shaping/field_picker.cpp
-    src/shaping/shaping.cpp)
+  waybill_sources(waybill_transports src/features/shaping HOT body_template field_picker shaping)
   target_include_directories(waybill_transports SYSTEM PRIVATE ${WAYBILL_MUSTACHE_INCLUDE_DIR})
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_SHAPING=1)
 endif()
@@ -94,31 +88,22 @@ if(WAYBILL_WITH_HTTP)
   find_package(CURL 7.87 REQUIRED)
   find_package(OpenSSL REQUIRED)
   find_package(ZLIB REQUIRED)
-  target_sources(waybill_transports PRIVATE
-    src/http/answer_text.cpp
-    src/http/client_options.cpp
-    src/http/gzip.cpp
-    src/http/http_client.cpp
-    src/http/http_factory.cpp
-    src/http/http_message.cpp
-    src/http/http_options.cpp
-    src/http/http_outcome.cpp
-    src/http/http_poller.cpp
-    src/http/http_sender.cpp
-    src/http/http_transfer.cpp
-    src/http/http_transport.cpp
-    src/http/own_headers.cpp
-    src/http/receive.cpp
-    src/http/url_template.cpp
-    src/http/webhook_signature.cpp)
+  waybill_sources(waybill_transports src/http
+    HOT answer_text gzip http_client http_message http_outcome http_poller http_sender http_transfer http_transport
+      own_headers receive url_template webhook_signature
+    COLD client_options http_factory http_options)
   target_compile_definitions(waybill_transports PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_transports PRIVATE CURL::libcurl OpenSSL::Crypto ZLIB::ZLIB)
-  waybill_broker(REDIS HEADER hiredis/hiredis.h PACKAGE libhiredis-dev)  # connects with libcurl
-  waybill_broker(AWS)  # sqs: and sns:
-  waybill_broker(ROCKETMQ)  # connects, signs and unpacks with the same libraries
-  if(WAYBILL_WITH_ROCKETMQ)
-    target_link_libraries(waybill_transports PRIVATE nlohmann_json::nlohmann_json)
-  endif()
+  # It connects with libcurl.
+  waybill_broker(REDIS HEADER hiredis/hiredis.h PACKAGE libhiredis-dev
+    HOT redis_broker redis_connection redis_primary
+    COLD redis_durability)
+  # sqs: and sns:
+  waybill_broker(AWS HOT aws_address aws_answer aws_broker aws_credentials aws_entry aws_producer aws_request)
+  # It connects, signs and unpacks with the same libraries.
+  waybill_broker(ROCKETMQ
+    HOT remoting rocketmq_broker rocketmq_consumer rocketmq_producer rocketmq_wire
+    COLD rocketmq_durability)
 else()
   foreach(name IN ITEMS REDIS AWS ROCKETMQ)
     set(WAYBILL_WITH_${name} OFF)
@@ -148,32 +133,22 @@ if(WAYBILL_WITH_ZMQ)
   if(WAYBILL_ZMQ_ON_DEMAND)
     target_sources(waybill_subscriber PRIVATE src/zmq/on_demand.cpp)
   endif()
-  target_sources(waybill_transports PRIVATE
-    src/zmq/ack_server.cpp
-    src/zmq/ack_transport.cpp
-    src/zmq/doorkeeper.cpp
-    src/zmq/epoch_log.cpp
-    src/zmq/follower.cpp
-    src/zmq/listener.cpp
-    src/zmq/pub_transport.cpp
-    src/zmq/publication.cpp
-    src/zmq/publisher.cpp
-    src/zmq/replay_server.cpp
-    src/zmq/zmq_factory.cpp)
+  waybill_sources(waybill_transports src/zmq
+    HOT ack_server ack_transport epoch_log follower pub_transport publication publisher replay_server
+    COLD doorkeeper listener zmq_factory)
   target_link_libraries(waybill_transports PUBLIC waybill::subscriber PRIVATE PkgConfig::WAYBILL_ZMQ)
 endif()
 
-waybill_cold_sources(waybill_transports builtin confined/ connectors durability factory _group handler_relay options
-  _place settings amqp_connection bearer_token doorkeeper kafka_client listener nats_connection store_origin survey)
-waybill_feature_sources(waybill_transports connector src/connector_format.cpp)
+waybill_split_hot_and_cold(waybill_transports)
+waybill_own_unit(waybill_transports connector src/features/setup connector_format)
 if(WAYBILL_WITH_KAFKA)
-  target_sources(waybill_transports_connector PRIVATE src/kafka/last_records.cpp)
+  target_sources(waybill_transports_connector PRIVATE src/brokers/kafka/last_records.cpp)
   target_compile_definitions(waybill_transports_connector PRIVATE WAYBILL_WITH_KAFKA=1)
 endif()
 if(WAYBILL_WITH_RECONCILE AND WAYBILL_WITH_KAFKA)
-  waybill_feature_sources(waybill_transports reconcile src/reconcile/topic_arrivals.cpp src/reconcile/topic_scan.cpp)
+  waybill_own_unit(waybill_transports reconcile src/features/reconcile topic_arrivals topic_scan)
 elseif(WAYBILL_WITH_RECONCILE)
-  waybill_feature_sources(waybill_transports reconcile src/reconcile/without_kafka.cpp)
-  set_property(SOURCE src/reconcile/without_kafka.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITHOUT_KAFKA)
+  waybill_own_unit(waybill_transports reconcile src/features/reconcile without_kafka)
+  target_compile_definitions(waybill_transports_reconcile PRIVATE WAYBILL_WITHOUT_KAFKA)
 endif()
 waybill_list_components(transports)

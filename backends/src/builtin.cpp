@@ -4,10 +4,10 @@
 #include <map>
 #include <mutex>
 
-#include "common/shared_options.hpp"
+#include "sql/shared_options.hpp"
 #include "components.hpp"
 #include "memory/memory_repository.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 
 namespace waybill {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "waybill/backends/builtin.hpp"
-#include "waybill/detail/store_url.hpp"
+#include "core/internal/store_url.hpp"
 
 namespace waybill {
 namespace {

@@ -1,7 +1,7 @@
 -- Archiving and purging.
 
 -- name: number_of_row
--- This and the next two serve a row whose id or number the archive has already: see common/claim/repetitions.hpp.
+-- This and the next two serve a row whose id or number the archive has already: see sql/claim/repetitions.hpp.
 SELECT event_no FROM biz_outbox_event WHERE id = ?
 
 -- name: archived_id
@@ -19,12 +19,12 @@ SET event_no = ?, publish_status = ?, fail_reason = ?, update_time = ?, next_ret
 WHERE id = ?
 
 -- name: change_scheduled
--- ? status, ? due time, ? reason, ? now, ? id: see common/upkeep/scheduled_changes.hpp.
+-- ? status, ? due time, ? reason, ? now, ? id: see sql/scheduled_changes.hpp.
 {past_snapshot}UPDATE biz_outbox_event SET publish_status = ?, next_retry_time = ?, fail_reason = ?, update_time = ?
 WHERE id = ?
 
 -- name: finish_times
--- ? limit. Here and below, {unowed} has only the bounds of the keys: see common/upkeep/removal_scope.hpp.
+-- ? limit. Here and below, {unowed} has only the bounds of the keys: see sql/removal_scope.hpp.
 SELECT id, CASE WHEN publish_status IN (2, 4) THEN update_time END FROM biz_outbox_event
 WHERE 1 = 1{unowed} ORDER BY id LIMIT ?
 

@@ -1,7 +1,7 @@
 // How `init` and its script begin to copy a table without a status, while the application keeps writing.
 
 #include "adopted/command.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

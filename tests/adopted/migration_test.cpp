@@ -1,7 +1,7 @@
 // The application migrates an adopted table, most often one without a status, whose rows a trigger copies.
 
 #include "adopted/shop.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,7 +1,7 @@
 // Tables whose status, key or names are unusual, and tables that have no status at all.
 
 #include "adopted/command.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

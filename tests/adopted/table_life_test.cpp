@@ -4,7 +4,7 @@
 #include "support/subscribers.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/backlog_age.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
 

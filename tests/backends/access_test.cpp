@@ -6,7 +6,7 @@
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "support/skip.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,6 +1,6 @@
 // A store skips the check of a payload only for the very event that carries its proof.
 
-#include "waybill/detail/checked_event.hpp"
+#include "core/internal/checked_event.hpp"
 
 #include "backends/sqlite_fixture.hpp"
 

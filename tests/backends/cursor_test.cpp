@@ -1,6 +1,6 @@
 // The cursor over new events, on rows that are only counted.
 
-#include "../../backends/src/common/claim/new_event_cursor.hpp"
+#include "../../backends/src/sql/claim/new_event_cursor.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
 

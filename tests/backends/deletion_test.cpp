@@ -5,7 +5,7 @@
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
 #include "backends/without_dbstat.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/rules.hpp"
 
 namespace waybill::test {

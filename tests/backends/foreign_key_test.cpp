@@ -1,8 +1,8 @@
 // The application's foreign keys to its events hold for every way in which Waybill removes an event.
 
 #include "backends/sqlite_fixture.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/table_model.hpp"
 
 namespace waybill::test {

@@ -6,9 +6,9 @@
 #include "backends/sqlite_fixture.hpp"
 #include "support/subscribers.hpp"
 #include "support/text.hpp"
-#include "waybill/detail/hash.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/hash.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test::large_table {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "backends/sqlite_fixture.hpp"
 #include "waybill/backends/memory.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "backends/ordered_world.hpp"
 #include "support/seed.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/routing.hpp"
 

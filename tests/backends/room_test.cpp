@@ -13,7 +13,7 @@
 #include "support/rounds.hpp"
 #include "support/seed.hpp"
 #include "support/skip.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

@@ -8,7 +8,7 @@
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_sqlite.hpp"
 

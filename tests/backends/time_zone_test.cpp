@@ -1,6 +1,6 @@
 // Local times in the nights when the clocks change.
 
-#include "../../backends/src/common/times/time_zone.hpp"
+#include "../../backends/src/sql/times/time_zone.hpp"
 
 #include "backends/sqlite_fixture.hpp"
 

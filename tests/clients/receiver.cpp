@@ -8,7 +8,7 @@
 
 #include "transports/http_server.hpp"
 #include "waybill/backends/sqlite.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 #include "waybill/transports/receive.hpp"
 
 using waybill::test::http_reply;

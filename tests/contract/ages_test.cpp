@@ -5,7 +5,7 @@
 
 #include "contract/contract_fixture.hpp"
 #include "support/seed.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

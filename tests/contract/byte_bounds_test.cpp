@@ -3,7 +3,7 @@
 #include <random>
 
 #include "contract/contract_fixture.hpp"
-#include "waybill/byte_budget.hpp"
+#include "waybill/detail/byte_budget.hpp"
 
 namespace waybill::test {
 namespace {

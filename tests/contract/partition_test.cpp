@@ -6,7 +6,7 @@
 
 #include "contract/contract_fixture.hpp"
 #include "support/property.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

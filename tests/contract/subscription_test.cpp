@@ -1,7 +1,7 @@
 // Subscriptions on every store, rule by rule.
 
 #include "contract/subscription_fixture.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill::test {

@@ -10,8 +10,8 @@
 #include "contract/subscription_fixture.hpp"
 #include "support/delivery_records.hpp"
 #include "support/property.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "waybill/detail/byte_scan.hpp"
+#include "core/internal/byte_scan.hpp"
 
 #include <algorithm>
 #include <string>

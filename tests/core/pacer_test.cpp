@@ -1,4 +1,4 @@
-#include "waybill/detail/pacer.hpp"
+#include "core/internal/pacer.hpp"
 
 #include "support/catch.hpp"
 

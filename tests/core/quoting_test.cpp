@@ -1,6 +1,6 @@
 // Text stays text: what is written for a place is read back there as it was, and secrets are not written.
 
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 
 #include <cstdio>
 #include <nlohmann/json.hpp>
@@ -8,7 +8,7 @@
 #include "support/generators.hpp"
 #include "support/property.hpp"
 #include "waybill/limits.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::test {

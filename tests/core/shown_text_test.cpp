@@ -4,8 +4,8 @@
 #include "support/text.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/error.hpp"
-#include "waybill/quoting.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/quoting.hpp"
+#include "core/internal/redaction.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::test {

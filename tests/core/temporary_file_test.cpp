@@ -1,4 +1,4 @@
-#include "waybill/detail/temporary_file.hpp"
+#include "core/internal/temporary_file.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>

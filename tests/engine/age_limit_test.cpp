@@ -1,6 +1,6 @@
 // The ages of events, by which a route's max_age goes. contract/max_age_test.cpp has what a relay does with them.
 
-#include "relay/age_limit.hpp"
+#include "engine/relay/age_limit.hpp"
 
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"

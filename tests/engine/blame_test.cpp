@@ -5,7 +5,7 @@
 
 #include "engine/gate_driver.hpp"
 #include "engine/subscription_fixture.hpp"
-#include "waybill/wait.hpp"
+#include "core/internal/wait.hpp"
 
 namespace waybill::test {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "engine/engine_fixture.hpp"
 #include "engine/gate_driver.hpp"
-#include "flow/outage_note.hpp"
+#include "engine/flow/outage_note.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 // One endpoint's flow control, and the requests and answers with which tests drive it.
 
-#include "flow/flow_control.hpp"
+#include "engine/flow/flow_control.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
 

@@ -1,8 +1,8 @@
 #pragma once
 // Plays a worker's part at a Gate without a relay, through the calls that a Lane and its Window make.
 
-#include "flow/destination_flow.hpp"
-#include "flow/sender_load.hpp"
+#include "engine/flow/destination_flow.hpp"
+#include "engine/flow/sender_load.hpp"
 #include "waybill/gate.hpp"
 
 namespace waybill::test {

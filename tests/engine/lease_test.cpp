@@ -1,13 +1,13 @@
 // The rules of every lease, and how the partitions of each route change hands.
 
-#include "waybill/detail/lease.hpp"
+#include "core/internal/lease.hpp"
 
 #include <bit>
 
 #include "engine/gate_driver.hpp"
 #include "engine/write_once_fixture.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "support/forwarding_services.hpp"
 #include "support/forwarding_tables.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

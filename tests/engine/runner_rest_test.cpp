@@ -5,7 +5,7 @@
 #include "engine/gate_driver.hpp"
 #include "engine/runner_fixture.hpp"
 #include "waybill/forwarding_repository.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

@@ -4,7 +4,7 @@
 #include "engine/observed_store.hpp"
 #include "waybill/appender.hpp"
 #include "waybill/outage.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

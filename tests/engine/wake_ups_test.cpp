@@ -1,6 +1,6 @@
 // The rules by which idle workers are woken, played step by step and without threads.
 
-#include "../../core/src/runner/wake_ups.hpp"
+#include "../../core/src/engine/runner/wake_ups.hpp"
 
 #include <algorithm>
 #include <vector>

@@ -1,6 +1,6 @@
 // A window by itself, with its gate and its measure of speed. window_test.cpp has windows within relays.
 
-#include "relay/window.hpp"
+#include "engine/relay/window.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
 #include "waybill/relay.hpp"

@@ -2,7 +2,7 @@
 // have left.
 
 #include "engine/write_once_fixture.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

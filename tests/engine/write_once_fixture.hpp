@@ -9,8 +9,8 @@
 #include "engine/engine_fixture.hpp"
 #include "support/delivery_records.hpp"
 #include "support/forwarding_services.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/write_once.hpp"
 

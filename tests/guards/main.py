@@ -38,7 +38,7 @@ Exit status: 0 all were noticed; 1 some were not; 2 wrong usage.
 Examples:
   tools/guards core/src transports/src/source --seed 7
   tools/guards core/src/write_once --count 0 --subject engine
-  tools/guards core/src --only core/src/flow/outage_watch.cpp:84
+  tools/guards core/src --only core/src/engine/flow/outage_watch.cpp:84
 """
 
 

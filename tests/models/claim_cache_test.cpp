@@ -6,8 +6,8 @@
 
 #include "engine/observed_store.hpp"
 #include "models/trial.hpp"
-#include "subscriptions/queue.hpp"
-#include "waybill/byte_budget.hpp"
+#include "features/subscriptions/queue.hpp"
+#include "waybill/detail/byte_budget.hpp"
 
 namespace waybill::test {
 namespace {

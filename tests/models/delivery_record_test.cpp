@@ -1,6 +1,6 @@
 // The reader of the delivery records that relays of 0.6.0 have left, against a plain list of what was delivered.
 
-#include "write_once/delivery_record.hpp"
+#include "engine/write_once/delivery_record.hpp"
 
 #include <set>
 #include <sstream>

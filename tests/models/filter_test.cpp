@@ -4,8 +4,8 @@
 #include <map>
 
 #include "models/trial.hpp"
-#include "subscriptions/transaction.hpp"
-#include "waybill/detail/unreadable_type.hpp"
+#include "features/subscriptions/transaction.hpp"
+#include "core/internal/unreadable_type.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::test {

@@ -1,6 +1,6 @@
 // A subscription's history, which packs attempts into lines and pages, against a plain list for each event.
 
-#include "subscriptions/history.hpp"
+#include "features/subscriptions/history.hpp"
 
 #include <map>
 

@@ -1,9 +1,9 @@
 // What health checks and maintenance are told of subscriptions from a few rows, against what all rows say.
 
-#include "subscriptions/inspection.hpp"
+#include "features/subscriptions/inspection.hpp"
 
 #include "models/observed.hpp"
-#include "waybill/detail/owed_events.hpp"
+#include "core/internal/owed_events.hpp"
 
 namespace waybill::test {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "models/sqlite_files.hpp"
 #include "models/trial.hpp"
-#include "subscriptions/scans.hpp"
+#include "features/subscriptions/scans.hpp"
 #include "support/subscribers.hpp"
 
 namespace waybill::test {

@@ -1,13 +1,13 @@
 // The list from which write-once chooses new events, against looking at every row for each choice.
 
-#include "write_once/new_event_queue.hpp"
+#include "engine/write_once/new_event_queue.hpp"
 
 #include <algorithm>
 #include <set>
 
 #include "models/trial.hpp"
-#include "waybill/byte_budget.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "waybill/detail/byte_budget.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "models/trial.hpp"
-#include "subscriptions/fan_out_record.hpp"
+#include "features/subscriptions/fan_out_record.hpp"
 
 namespace waybill::test {
 namespace {

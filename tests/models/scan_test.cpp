@@ -4,7 +4,7 @@
 #include <set>
 
 #include "models/trial.hpp"
-#include "subscriptions/pacing.hpp"
+#include "features/subscriptions/pacing.hpp"
 #include "support/subscribers.hpp"
 
 namespace waybill::test {

@@ -12,7 +12,7 @@
 #include "models/sqlite_files.hpp"
 #include "models/trial.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/owed_events.hpp"
+#include "core/internal/owed_events.hpp"
 
 namespace waybill::test {
 namespace {

@@ -4,7 +4,7 @@
 #include <thread>
 
 #include "mysql/mysql_fixture.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill::test {

@@ -2,7 +2,7 @@
 
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/statement_trace.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

@@ -11,7 +11,7 @@
 #include "support/temp_dir.hpp"
 #include "waybill/backends/backup.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
 

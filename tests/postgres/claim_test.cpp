@@ -6,8 +6,8 @@
 #include "support/patience.hpp"
 #include "support/postgres_server.hpp"
 #include "support/store_calls.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,6 +1,6 @@
 // Which absent events a reconciliation calls missing, and which it may send again.
 
-#include "../../core/src/reconcile/attribution.hpp"
+#include "../../core/src/features/reconcile/attribution.hpp"
 
 #include "support/catch.hpp"
 

@@ -6,7 +6,7 @@
 #include "waybill/admin.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

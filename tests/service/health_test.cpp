@@ -4,7 +4,7 @@
 
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "waybill/verdict.hpp"
 
 namespace waybill::test {

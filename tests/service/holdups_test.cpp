@@ -3,7 +3,7 @@
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/health.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "service/service_fixture.hpp"
 #include "waybill/admin.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/background_maintenance.hpp"
+#include "core/internal/background_maintenance.hpp"
 
 namespace waybill::test {
 

@@ -4,8 +4,8 @@
 
 #include "service/service_fixture.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/background_maintenance.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/background_maintenance.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill/janitor.hpp"
 #include "waybill/writer_findings.hpp"
 

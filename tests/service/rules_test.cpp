@@ -6,7 +6,7 @@
 
 #include "service/service_fixture.hpp"
 #include "waybill/admin.hpp"
-#include "waybill/detail/relay_list.hpp"
+#include "waybill/relay_list.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::test {

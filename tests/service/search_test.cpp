@@ -5,7 +5,7 @@
 #include "support/text.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/backlog_age.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/published.hpp"
 
 namespace waybill::test {

@@ -1,7 +1,7 @@
 #include "service/service_fixture.hpp"
 
-#include "waybill/detail/periodic_task.hpp"
-#include "waybill/detail/route_history.hpp"
+#include "core/internal/periodic_task.hpp"
+#include "core/internal/route_history.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill::test {

@@ -3,7 +3,7 @@
 #include "waybill/source_state.hpp"
 
 #include "service/service_fixture.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::test {

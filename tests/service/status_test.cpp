@@ -3,8 +3,8 @@
 #include <thread>
 
 #include "service/service_fixture.hpp"
-#include "waybill/detail/periodic_task.hpp"
-#include "waybill/detail/route_state.hpp"
+#include "core/internal/periodic_task.hpp"
+#include "waybill/route_state.hpp"
 
 namespace waybill::test {
 

@@ -8,10 +8,10 @@
 #include "service/service_fixture.hpp"
 #include "support/delivery_records.hpp"
 #include "support/temp_dir.hpp"
-#include "waybill/detail/relay_list.hpp"
+#include "waybill/relay_list.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
-#include "waybill/partition_lease.hpp"
+#include "core/internal/partition_lease.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill::test {

@@ -6,9 +6,9 @@
 
 #include "service/watched_store.hpp"
 #include "support/temp_dir.hpp"
-#include "waybill/detail/source_notes.hpp"
-#include "waybill/detail/wording.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/source_notes.hpp"
+#include "core/internal/wording.hpp"
+#include "core/internal/text_file.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,6 +1,6 @@
 // Which leases and retry times start again after the clock was set back, and with what length.
 
-#include "waybill/wait.hpp"
+#include "core/internal/wait.hpp"
 
 #include "service/watched_store.hpp"
 

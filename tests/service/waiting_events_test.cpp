@@ -1,7 +1,7 @@
 // Events that wait from before a subscription must not be finished unsent by the route `subscriptions:`.
 
 #include "service/service_fixture.hpp"
-#include "waybill/detail/route_state.hpp"
+#include "waybill/route_state.hpp"
 
 namespace waybill::test {
 namespace {

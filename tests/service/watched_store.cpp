@@ -4,7 +4,7 @@
 
 #include "support/forwarding_services.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/route_state.hpp"
+#include "waybill/route_state.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

@@ -38,13 +38,13 @@ waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulat
 target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources flow/flow_control.cpp flow/flow_limits.cpp flow/gate.cpp store/event_repository.cpp event/lifecycle.cpp
-  relay/relay.cpp event/retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
-  relay/batch_sender.cpp relay/pending_settlements.cpp relay/lane.cpp relay/window.cpp
-  store/store_logic.cpp relay/in_flight.cpp relay/lane_settlements.cpp)
+set(core_sources engine/flow/flow_control.cpp engine/flow/flow_limits.cpp engine/flow/gate.cpp engine/store/event_repository.cpp engine/event/lifecycle.cpp
+  engine/relay/relay.cpp engine/event/retry_policy.cpp engine/write_once/new_event_queue.cpp engine/write_once/settlements.cpp engine/write_once/shared.cpp
+  engine/relay/batch_sender.cpp engine/relay/pending_settlements.cpp engine/relay/lane.cpp engine/relay/window.cpp
+  engine/store/store_logic.cpp engine/relay/in_flight.cpp engine/relay/lane_settlements.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_waits.hpp sqlite/space/sqlite_buffer.cpp
-  sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp sqlite/sqlite_writer.cpp
-  common/claim/claim_passes.cpp)
+  sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp sql/statements.cpp sqlite/sqlite_writer.cpp
+  sql/claim/claim_passes.cpp)
 list(TRANSFORM core_sources PREPEND core/src/)
 list(TRANSFORM backend_sources PREPEND backends/src/)
 set(mutated "${CMAKE_CURRENT_BINARY_DIR}/mutated")
@@ -54,7 +54,7 @@ foreach(source IN LISTS core_sources backend_sources)
   get_filename_component(name "${source}" NAME)
   list(APPEND copies "${mutated}/${name}")
 endforeach()
-set(selection waybill/detail/claim_selection.hpp)
+set(selection core/internal/claim_selection.hpp)
 list(APPEND core_sources core/include/${selection})
 list(APPEND copies "${mutated}/${selection}")
 file(GLOB queries CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/sql/sqlite/queries/*.sql")

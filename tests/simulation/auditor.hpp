@@ -12,7 +12,7 @@
 
 #include "simulation/accounts.hpp"
 #include "simulation/scenario.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/scheduled_change.hpp"
 #include "waybill/transport.hpp"
 

@@ -5,7 +5,7 @@
 
 #include "simulation/demand.hpp"
 #include "simulation/destination.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 
 namespace waybill::simulation {
 namespace {

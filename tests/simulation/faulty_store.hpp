@@ -8,7 +8,7 @@
 #include "simulation/hooked_tables.hpp"
 #include "simulation/world.hpp"
 #include "support/forwarding_services.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/scheduled_change.hpp"
 

@@ -4,7 +4,7 @@ if(NOT (TARGET waybill_sources AND WAYBILL_WITH_SQLITE))
 endif()
 find_package(ZLIB REQUIRED)
 
-# The program defines the functions of broker/catalog.cpp itself, which is an object of its own in the library.
+# The program defines the functions of brokers/catalog.cpp itself, which is an object of its own in the library.
 waybill_test(sources QUICK LIBS waybill::sources waybill::backends ZLIB::ZLIB waybill_virtual_time SOURCES
   broker_test.cpp
   health_test.cpp

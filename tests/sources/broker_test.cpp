@@ -4,7 +4,7 @@
 #include <thread>
 
 #include "sources/scripted_source.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "waybill/transports/store_origin.hpp"
 
 namespace waybill::test {

@@ -1,12 +1,12 @@
 // Which rows the option delete_after deletes, and when.
 
-#include "source/delivered_rows.hpp"
+#include "features/log/delivered_rows.hpp"
 
 #include <set>
 
 #include "support/subscribers.hpp"
 #include "waybill/backends/memory.hpp"
-#include "waybill/detail/long_texts.hpp"
+#include "core/internal/long_texts.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,6 +1,6 @@
 // The positions of a log's source, beside a model that numbers the batches.
 
-#include "source/log_positions.hpp"
+#include "features/log/log_positions.hpp"
 
 #include "support/property.hpp"
 

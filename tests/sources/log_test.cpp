@@ -7,7 +7,7 @@
 #include <set>
 #include <thread>
 
-#include "source/buffered_events.hpp"
+#include "features/log/buffered_events.hpp"
 #include "support/catch.hpp"
 #include "support/forwarding_services.hpp"
 #include "support/patience.hpp"

@@ -1,4 +1,4 @@
-#include "source/reader_lease.hpp"
+#include "features/log/reader_lease.hpp"
 
 #include "support/catch.hpp"
 

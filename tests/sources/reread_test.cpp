@@ -2,7 +2,7 @@
 
 #include "sources/scripted_source.hpp"
 #include "waybill/binary_body.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/new_event.hpp"
 
 namespace waybill::test {

@@ -5,7 +5,7 @@
 
 #include "support/forwarding_services.hpp"
 #include "waybill/backends/open.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/origin.hpp"
 

@@ -7,7 +7,7 @@
 
 #include "support/forwarding_services.hpp"
 #include "waybill/backends/open.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/transports/broker.hpp"
 
@@ -255,7 +255,7 @@ Messages event_messages(int first, int last) {
 
 }  // namespace waybill::test
 
-// These are all the functions of the library's broker/catalog.cpp. The linker therefore leaves that file out, and this
+// These are all the functions of the library's brokers/catalog.cpp. The linker therefore leaves that file out, and this
 // program knows the scripted broker alone.
 namespace waybill::brokers {
 

@@ -1,7 +1,7 @@
 #pragma once
 // The base of a test's decorator that also watches or changes the services of a store.
 
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

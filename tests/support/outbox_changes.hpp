@@ -9,7 +9,7 @@
 #include "support/patience.hpp"
 #include "support/store_calls.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/scheduled_change.hpp"
 
 namespace waybill::test {

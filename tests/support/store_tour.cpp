@@ -2,8 +2,8 @@
 
 #include "support/store_calls.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/subscription_tables.hpp"
 

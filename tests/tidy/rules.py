@@ -26,46 +26,46 @@ MAY_KNOW = {
 # and no others.
 TESTS_OF_PARSERS = ("fuzz/", "tests/sources/log_parsers/")
 FUZZED = ("transports/src/http/http_outcome.hpp", "transports/src/zmq/live_stream.hpp", "transports/src/zmq/wire.hpp",
-          "transports/src/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp",
-          "backends/src/mysql/log/binlog_parser.hpp",
-          "backends/src/postgres/log/pgoutput.hpp", "backends/src/log/log_position.hpp",
-          "backends/src/log/log_times.hpp")
+          "transports/src/brokers/rocketmq/rocketmq_wire.hpp", "transports/src/http/answer_text.hpp",
+          "backends/src/features/log/mysql/binlog_parser.hpp",
+          "backends/src/features/log/postgres/pgoutput.hpp", "backends/src/features/log/log_position.hpp",
+          "backends/src/features/log/log_times.hpp")
 # Values without a clock, which only a test of their own can run in simulated time, or without a server.
 TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlite_pace.hpp",
-                   "tests/backends/cursor_test.cpp": "backends/src/common/claim/new_event_cursor.hpp",
-                   "tests/backends/time_zone_test.cpp": "backends/src/common/times/time_zone.hpp",
-                   "tests/service/attribution_test.cpp": "core/src/reconcile/attribution.hpp",
-                   "tests/transports/broker_place_test.cpp": "transports/src/broker/partition_position.hpp",
-                   "tests/transports/broker_socket_test.cpp": "transports/src/broker/curl_socket.hpp",
-                   "tests/transports/mqtt_numbering_test.cpp": "transports/src/mqtt/mqtt_numbering.hpp",
-                   "tests/transports/redis_replication_test.cpp": "transports/src/redis/replication.hpp",
+                   "tests/backends/cursor_test.cpp": "backends/src/sql/claim/new_event_cursor.hpp",
+                   "tests/backends/time_zone_test.cpp": "backends/src/sql/times/time_zone.hpp",
+                   "tests/service/attribution_test.cpp": "core/src/features/reconcile/attribution.hpp",
+                   "tests/transports/broker_place_test.cpp": "transports/src/brokers/partition_position.hpp",
+                   "tests/transports/broker_socket_test.cpp": "transports/src/brokers/curl_socket.hpp",
+                   "tests/transports/mqtt_numbering_test.cpp": "transports/src/brokers/mqtt/mqtt_numbering.hpp",
+                   "tests/transports/redis_replication_test.cpp": "transports/src/brokers/redis/replication.hpp",
                    "tests/transports/zmq_messages_test.cpp": "transports/src/zmq/",
                    "tests/transports/zmq_sockets_test.cpp": "transports/src/zmq/",
-                   "tests/transports/broker_answers_test.cpp": "transports/src/broker/client_support.hpp",
-                   "tests/sources/log_positions_test.cpp": "transports/src/source/log_positions.hpp",
-                   "tests/sources/log_test.cpp": "transports/src/source/buffered_events.hpp",
-                   "tests/sources/reader_lease_test.cpp": "transports/src/source/reader_lease.hpp",
-                   "tests/sources/delivered_rows_test.cpp": "transports/src/source/delivered_rows.hpp",
-                   "tests/sources/log_parsers/binlog_history_test.cpp": "backends/src/mysql/log/binlog_history.hpp",
-                   "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
+                   "tests/transports/broker_answers_test.cpp": "transports/src/brokers/client_support.hpp",
+                   "tests/sources/log_positions_test.cpp": "transports/src/features/log/log_positions.hpp",
+                   "tests/sources/log_test.cpp": "transports/src/features/log/buffered_events.hpp",
+                   "tests/sources/reader_lease_test.cpp": "transports/src/features/log/reader_lease.hpp",
+                   "tests/sources/delivered_rows_test.cpp": "transports/src/features/log/delivered_rows.hpp",
+                   "tests/sources/log_parsers/binlog_history_test.cpp": "backends/src/features/log/mysql/binlog_history.hpp",
+                   "tests/sources/log_parsers/wal_history_test.cpp": "backends/src/features/log/postgres/wal_history.hpp",
                    "tests/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
-                   "tests/engine/flow_control_fixture.hpp": "core/src/flow/flow_control.hpp",
+                   "tests/engine/flow_control_fixture.hpp": "core/src/engine/flow/flow_control.hpp",
                    "tests/engine/gate_driver.hpp": "core/src/flow/",
-                   "tests/engine/age_limit_test.cpp": "core/src/relay/age_limit.hpp",
-                   "tests/engine/destination_flow_test.cpp": "core/src/flow/outage_note.hpp",
-                   "tests/engine/failure_run_test.cpp": "core/src/flow/outage_note.hpp",
-                   "tests/engine/window_parts_test.cpp": "core/src/relay/window.hpp",
+                   "tests/engine/age_limit_test.cpp": "core/src/engine/relay/age_limit.hpp",
+                   "tests/engine/destination_flow_test.cpp": "core/src/engine/flow/outage_note.hpp",
+                   "tests/engine/failure_run_test.cpp": "core/src/engine/flow/outage_note.hpp",
+                   "tests/engine/window_parts_test.cpp": "core/src/engine/relay/window.hpp",
                    "tests/engine/id_set_test.cpp": "backends/src/memory/id_set.hpp",
-                   "tests/engine/wake_ups_test.cpp": "core/src/runner/wake_ups.hpp",
-                   "tests/models/claim_cache_test.cpp": "core/src/subscriptions/queue.hpp",
-                   "tests/models/delivery_record_test.cpp": "core/src/write_once/delivery_record.hpp",
-                   "tests/models/filter_test.cpp": "core/src/subscriptions/transaction.hpp",
-                   "tests/models/history_test.cpp": "core/src/subscriptions/history.hpp",
-                   "tests/models/inspection_test.cpp": "core/src/subscriptions/inspection.hpp",
-                   "tests/models/late_commit_test.cpp": "core/src/subscriptions/scans.hpp",
-                   "tests/models/new_event_queue_test.cpp": "core/src/write_once/new_event_queue.hpp",
-                   "tests/models/record_test.cpp": "core/src/subscriptions/fan_out_record.hpp",
-                   "tests/models/scan_test.cpp": "core/src/subscriptions/pacing.hpp"}
+                   "tests/engine/wake_ups_test.cpp": "core/src/engine/runner/wake_ups.hpp",
+                   "tests/models/claim_cache_test.cpp": "core/src/features/subscriptions/queue.hpp",
+                   "tests/models/delivery_record_test.cpp": "core/src/engine/write_once/delivery_record.hpp",
+                   "tests/models/filter_test.cpp": "core/src/features/subscriptions/transaction.hpp",
+                   "tests/models/history_test.cpp": "core/src/features/subscriptions/history.hpp",
+                   "tests/models/inspection_test.cpp": "core/src/features/subscriptions/inspection.hpp",
+                   "tests/models/late_commit_test.cpp": "core/src/features/subscriptions/scans.hpp",
+                   "tests/models/new_event_queue_test.cpp": "core/src/engine/write_once/new_event_queue.hpp",
+                   "tests/models/record_test.cpp": "core/src/features/subscriptions/fan_out_record.hpp",
+                   "tests/models/scan_test.cpp": "core/src/features/subscriptions/pacing.hpp"}
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
@@ -93,10 +93,10 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp",
-             "detail/threads.hpp", "store/default_services.cpp", "admin/late_cancel_detector.cpp",
-             "admin/route_commands.cpp", "admin/purge_aggregate.cpp")
+             "core/internal/threads.hpp", "engine/store/default_services.cpp", "features/admin/late_cancel_detector.cpp",
+             "features/admin/route_commands.cpp", "features/reconcile/purge_aggregate.cpp")
 SUPPLIER_FOLDERS = ("core/src/runner/", "core/src/service/", "core/src/control/", "core/src/process/",
-                    "core/include/waybill/detail/periodic_task.hpp")
+                    "core/internal/periodic_task.hpp")
 AMBIENT = re.compile(
     r"\b(system_clock|steady_clock|high_resolution_clock)::now\b|\bsleep_(for|until)\b|\b(u|nano)?sleep\s*\("
     r"|\brandom_device\b|\b(secure_)?getenv\b|\bstd::j?thread\b|\bstd::async\b|\bgettimeofday\b|\bclock_gettime\b"
@@ -326,12 +326,12 @@ _THREAD_START = re.compile(r"\bstd::j?thread(\s+\w+)?\s*[({]\s*\[|\bstd::async\b
 def check_threads(sources: list[Source]) -> Iterator[Finding]:
     for source in sources:
         is_product = source.module in MODULES or source.path.startswith("tools/waybill/")
-        if not (source.is_cpp and is_product) or "/bench/" in source.path or source.path.endswith("detail/threads.hpp"):
+        if not (source.is_cpp and is_product) or "/bench/" in source.path or source.path.endswith("core/internal/threads.hpp"):
             continue
         for number, line in enumerate(without_text(source.text).splitlines(), 1):
             if _THREAD_START.search(line):
                 yield Finding(source.path, number, "this thread would take the program's signals: start it with "
-                              "waybill/detail/threads.hpp")
+                              "core/internal/threads.hpp")
 
 
 def check_folders(folders, readmes):
@@ -369,7 +369,7 @@ def check_markup(sources):
                 yield Finding(source.path, line, f"{match.group(0)}: text becomes text nodes, never HTML or code")
 
 
-_TABLES_OWN = re.compile(r"backends/src/(common/(adopted/.*|times/column_times.cpp)|\w+/\w+_(table|dialect)\.cpp)")
+_TABLES_OWN = re.compile(r"backends/src/(common/(adopted/.*|features/adopted/column_times.cpp)|\w+/\w+_(table|dialect)\.cpp)")
 _ADOPTED = re.compile(r"\b[Aa]dopted")
 
 

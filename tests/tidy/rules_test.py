@@ -124,9 +124,9 @@ class MarkupRules(unittest.TestCase):
 
 class AdoptedRules(unittest.TestCase):
     def test_only_a_tables_own_files_know_whether_it_is_adopted(self):
-        text = '#include "adopted/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
+        text = '#include "features/adopted/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
         for path, lines in (("mysql/mysql_claim.cpp", [1, 2, 4]), ("mysql/mysql_table.cpp", []),
-                            ("common/adopted/adopted_sql.cpp", [])):
+                            ("features/adopted/adopted_sql.cpp", [])):
             findings = found(rules.check_adopted, Source(f"backends/src/{path}", text))
             self.assertEqual([line for _, line in findings], lines)
 
@@ -154,7 +154,7 @@ class TextRemoval(unittest.TestCase):
 class CentreRules(unittest.TestCase):
     def test_a_folder_of_the_core_knows_none_above_it(self):
         text = '#include "codec/json.hpp"\n#include "service/plan.hpp"\n#include "waybill/relay_runner.hpp"\n'
-        runner = Source("core/src/runner/relay_runner.cpp", "")
+        runner = Source("core/src/engine/runner/relay_runner.cpp", "")
         for folder, lines in (("relay", [2, 3]), ("runner", [2]), ("service", []), ("misc", [1])):
             findings = found(rules.check_layers, Source(f"core/src/{folder}/a.cpp", text), runner)
             self.assertEqual([line for _, line in findings], lines)

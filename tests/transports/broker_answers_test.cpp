@@ -4,7 +4,7 @@
 #include <future>
 #include <thread>
 
-#include "../../transports/src/broker/client_support.hpp"
+#include "../../transports/src/brokers/client_support.hpp"
 #include "support/store_calls.hpp"
 #include "support/virtual_time.hpp"
 #include "transports/played_window.hpp"

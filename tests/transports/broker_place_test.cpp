@@ -1,6 +1,6 @@
 // How a consumer of Kafka or RocketMQ remembers its places.
 
-#include "../../transports/src/broker/partition_position.hpp"
+#include "../../transports/src/brokers/partition_position.hpp"
 #include "support/catch.hpp"
 
 namespace waybill::test {

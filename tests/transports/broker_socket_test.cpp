@@ -3,7 +3,7 @@
 #include <arpa/inet.h>
 #include <unistd.h>
 
-#include "../../transports/src/broker/curl_socket.hpp"
+#include "../../transports/src/brokers/curl_socket.hpp"
 #include "support/catch.hpp"
 #include "support/text.hpp"
 #include "waybill/transports/broker.hpp"

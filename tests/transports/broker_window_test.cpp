@@ -13,7 +13,7 @@
 #include "support/virtual_time.hpp"
 #include "transports/played_window.hpp"
 #include "waybill/new_event.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::test {

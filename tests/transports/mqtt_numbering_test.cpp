@@ -1,6 +1,6 @@
 // How a consumer learns of the messages that an MQTT broker has dropped. The broker is played here.
 
-#include "../../transports/src/mqtt/mqtt_numbering.hpp"
+#include "../../transports/src/brokers/mqtt/mqtt_numbering.hpp"
 
 #include <deque>
 #include <random>

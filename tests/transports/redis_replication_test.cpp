@@ -1,6 +1,6 @@
 // When a Redis primary is trusted, and how many replicas are enough, without a server and in simulated time.
 
-#include "../../transports/src/redis/replication.hpp"
+#include "../../transports/src/brokers/redis/replication.hpp"
 #include "support/catch.hpp"
 
 namespace waybill::test::redis_replication {

@@ -1,6 +1,6 @@
 // The relay's side of docs/contributing/handlers.md, with a service that the test plays over real pipes.
 
-#include "waybill/transports/detail/service_link.hpp"
+#include "transports/internal/service_link.hpp"
 
 #include <fcntl.h>
 #include <poll.h>

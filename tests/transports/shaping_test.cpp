@@ -5,7 +5,7 @@
 #include "support/temp_dir.hpp"
 #include "transports/http_fixture.hpp"
 #include "transports/played_window.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/transports/confined.hpp"
 #ifdef WAYBILL_WITH_ZMQ
 #include "transports/zmq_ack_bed.hpp"

@@ -6,7 +6,7 @@
 
 #include "support/store_calls.hpp"
 #include "transports/zmq_fixture.hpp"
-#include "waybill/detail/transport_store.hpp"
+#include "core/internal/transport_store.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test::zmq_follower {

@@ -5,7 +5,7 @@
 
 #include "transports/zmq_fixture.hpp"
 #include "waybill/transports/curve_keys.hpp"
-#include "waybill/transports/trial.hpp"
+#include "transports/internal/trial.hpp"
 
 namespace waybill::test::zmq_options {
 

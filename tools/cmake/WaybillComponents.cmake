@@ -44,10 +44,10 @@ function(waybill_units_by_component target components)
   foreach(source IN LISTS sources)
     string(REPLACE "${CMAKE_CURRENT_SOURCE_DIR}/" "" path "${source}")
     set(group shared)
-    if(path MATCHES "/log/|survey|durability")  # These call every component of the build.
+    if(path MATCHES "/log/|/setup/|durability")  # These call every component of the build.
       set(group whole)
-    elseif(path MATCHES "^src/(${folders}|remote)/")
-      set(group ${CMAKE_MATCH_1})
+    elseif(path MATCHES "/(${folders}|remote)[/_]")
+      set(group ${CMAKE_MATCH_1})  # Its folder, or in a feature's folder the beginning of its name.
     endif()
     list(LENGTH waybill_in_${group} count)
     list(APPEND waybill_in_${group} "${source}")
@@ -61,7 +61,7 @@ function(waybill_units_by_component target components)
 endfunction()
 
 # Gives a module the function that calls its components, whose names become its property WAYBILL_BUILT_COMPONENTS.
-# Call it after waybill_cold_sources().
+# Call it after waybill_split_hot_and_cold().
 function(waybill_list_components module)
   set(built "")
   foreach(name IN LISTS waybill_${module}_components)
@@ -88,7 +88,7 @@ function(waybill_list_components module)
     string(COMPARE EQUAL ${kind}_${module} named_backends defines_string)
     configure_file("${CMAKE_CURRENT_FUNCTION_LIST_DIR}/components.cpp.in" ${kind}_${module}.cpp @ONLY)
   endforeach()
-  waybill_feature_sources(waybill_${module} list "${CMAKE_CURRENT_BINARY_DIR}/all_${module}.cpp")
+  waybill_own_unit(waybill_${module} list "${CMAKE_CURRENT_BINARY_DIR}" all_${module})
   if(WAYBILL_LINK_BY_COMPONENT)
     waybill_units_by_component(waybill_${module} "${waybill_${module}_components}")
     waybill_units_by_component(waybill_${module}_hot "${waybill_${module}_components}")

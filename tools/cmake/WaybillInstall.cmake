@@ -24,21 +24,11 @@ if(WAYBILL_LINK_BY_COMPONENT)
   install(TARGETS waybill_named EXPORT waybill ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 endif()
 
-# Users get the headers that their manual names, and what those include. The test readme.headers holds these two lists
-# to that, and installs the component `headers` for it.
-set(internal_outside_detail columns fitted memory_budget owner partition_lease quoting redaction text_file trial wait)
-set(included_from_detail contract_run cxx20 idle_pace relay_list route_state silence_timer stepped_service test_time
-  typed_event typed_fields typed_read typed_write unknown_scheme)
-file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${PROJECT_SOURCE_DIR}"
-  core/include/*.hpp backends/include/*.hpp transports/include/*.hpp)
-foreach(header IN LISTS headers)
-  cmake_path(GET header STEM name)
-  if(name IN_LIST included_from_detail OR NOT (header MATCHES "/detail/" OR name IN_LIST internal_outside_detail))
-    string(REGEX REPLACE "^[a-z]+/include(.*)/[^/]+$" "${CMAKE_INSTALL_INCLUDEDIR}\\1" folder "${header}")
-    install(FILES ${header} DESTINATION "${folder}")
-    install(FILES ${header} DESTINATION "${folder}" COMPONENT headers EXCLUDE_FROM_ALL)
-  endif()
-endforeach()
+# The test readme.headers holds include/ to the headers that the manual names, and to those that they include. It
+# installs the component `headers` for that.
+set(headers core/include/ backends/include/ transports/include/)
+install(DIRECTORY ${headers} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(DIRECTORY ${headers} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT headers EXCLUDE_FROM_ALL)
 
 install(EXPORT waybill NAMESPACE waybill:: DESTINATION ${waybill_cmake_dir} FILE waybill-targets.cmake)
 configure_package_config_file(tools/cmake/waybill-config.cmake.in "${PROJECT_BINARY_DIR}/waybill-config.cmake"

@@ -5,6 +5,8 @@ function(waybill_target name)
   # The headers take longer to read than the sources themselves: several of these are read as one.
   set_target_properties(${name} PROPERTIES
     UNITY_BUILD ${WAYBILL_UNITY_BUILD} CXX_EXTENSIONS OFF CXX_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON)
+  # For "MODULE/internal/NAME.hpp". It is private, so that no program of a user's sees these headers.
+  target_include_directories(${name} PRIVATE "${PROJECT_SOURCE_DIR}")
   if(WAYBILL_STRICT)
     target_compile_options(${name} PRIVATE
       -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor -Wold-style-cast -Woverloaded-virtual -Werror)
@@ -68,20 +70,31 @@ function(waybill_objects_like name part)
   endif()
 endfunction()
 
-# The target's sources whose paths match one of the regular expressions do nothing for each event: they read options,
-# change schemas, or report. They are hardly optimised. The others become the object library NAME_hot, which is linked
-# first, because a linker keeps the first copy of each inline function. Call it when the target is complete.
-function(waybill_cold_sources name)
-  get_target_property(hot ${name} SOURCES)
-  list(JOIN ARGN "|" pattern)
-  set(cold "")
-  foreach(source IN LISTS hot)
-    string(REPLACE "${PROJECT_SOURCE_DIR}" "" path "${source}")
-    if(path MATCHES "${pattern}" AND path MATCHES "[.]cpp$")
-      list(APPEND cold "${source}")
-      list(REMOVE_ITEM hot "${source}")
+# Adds FOLDER/NAME.cpp for each name. Events pass through the HOT ones. The COLD ones do nothing for each event: they
+# read options, change schemas, or report. A name that begins with a store's is left out with that store, and `remote_`
+# stands for both servers.
+function(waybill_sources target folder)
+  cmake_parse_arguments(ARG "" "" "HOT;COLD" ${ARGN})
+  foreach(name IN LISTS ARG_HOT ARG_COLD)
+    if((name MATCHES "^sqlite_" AND NOT WAYBILL_WITH_SQLITE) OR (name MATCHES "^mysql_" AND NOT WAYBILL_WITH_MYSQL)
+       OR (name MATCHES "^postgres_" AND NOT WAYBILL_WITH_POSTGRES)
+       OR (name MATCHES "^remote_" AND NOT WAYBILL_WITH_MYSQL AND NOT WAYBILL_WITH_POSTGRES))
+      continue()
+    endif()
+    cmake_path(SET source NORMALIZE "${folder}/${name}.cpp")
+    target_sources(${target} PRIVATE ${source})
+    if(name IN_LIST ARG_COLD)
+      set_property(TARGET ${target} APPEND PROPERTY WAYBILL_COLD_SOURCES ${source})
     endif()
   endforeach()
+endfunction()
+
+# The target's cold sources are hardly optimised. The others become the object library NAME_hot, which is linked first,
+# because a linker keeps the first copy of each inline function. Call it when the target is complete.
+function(waybill_split_hot_and_cold name)
+  get_target_property(hot ${name} SOURCES)
+  get_target_property(cold ${name} WAYBILL_COLD_SOURCES)
+  list(REMOVE_ITEM hot ${cold})
   waybill_objects_like(${name} ${name}_hot ${hot})
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
   set_property(TARGET ${name} PROPERTY SOURCES $<TARGET_OBJECTS:${name}_hot> ${cold})
@@ -91,17 +104,12 @@ function(waybill_cold_sources name)
   waybill_even_units(${name} ${batch})
 endfunction()
 
-# Adds a feature's sources as a unit of their own, so that its switch does not regroup the target's other units. Call it
-# after waybill_cold_sources(); they are optimised like the cold ones.
-function(waybill_feature_sources name feature)
-  waybill_objects_like(${name} ${name}_${feature} ${ARGN})
-  target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_${feature}>)
-endfunction()
-
-# Adds FOLDER/NAME.cpp for each name.
-function(waybill_sources_in target folder)
+# Adds FOLDER/NAME.cpp for each name as the unit NAME_PART, which a program links only if it calls it, and whose switch
+# does not regroup the target's other units. Call it after waybill_split_hot_and_cold(); they are optimised as cold.
+function(waybill_own_unit name part folder)
   list(TRANSFORM ARGN REPLACE ".+" "${folder}/\\0.cpp")
-  target_sources(${target} PRIVATE ${ARGN})
+  waybill_objects_like(${name} ${name}_${part} ${ARGN})
+  target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_${part}>)
 endfunction()
 
 # A module's library: waybill_<name>, alias waybill::<name>, public headers in include/.

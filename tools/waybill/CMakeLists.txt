@@ -1,61 +1,18 @@
 add_subdirectory(server)
 
-add_executable(waybill_command
-  config/arguments.cpp
-  config/command_line.cpp
-  config/completion.cpp
-  config/config_file.cpp
-  config/environment.cpp
-  config/filter.cpp
-  config/guesses.cpp
-  config/help.cpp
-  config/route_arguments.cpp
-  config/source_list.cpp
-  config/store_list.cpp
-  config/time_spellings.cpp
-  config/toml_text.cpp
-  config/variables.cpp
-  config/warnings.cpp
-  config/weak_security.cpp
-  daemon/daemon.cpp
-  daemon/listen_check.cpp
-  daemon/reload.cpp
-  main.cpp
-  output/check_report.cpp
-  output/daily.cpp
-  output/finding_table.cpp
-  output/health_report.cpp
-  output/json_text.cpp
-  output/new_file.cpp
-  output/route_json.cpp
-  output/text.cpp
-  process_memory.cpp
-  relay/drain_progress.cpp
-  relay/relay_check.cpp
-  relay/relay_job.cpp
-  relay/relay_report.cpp
-  relay/relay_monitoring_scope.cpp
-  session.cpp
-  stat_after_2038.cpp
-  store/store_file.cpp
-  store/store_setup.cpp
-  verbs/backup.cpp
-  verbs/check.cpp
-  verbs/consume.cpp
-  verbs/control.cpp
-  verbs/doctor.cpp
-  verbs/init.cpp
-  verbs/list.cpp
-  verbs/manual.cpp
-  verbs/put.cpp
-  verbs/relay.cpp
-  verbs/retry.cpp
-  verbs/rollup.cpp
-  verbs/rules.cpp
-  verbs/show.cpp
-  verbs/stats.cpp
-  verbs/upkeep.cpp
-  verbs/urls.cpp)
+add_executable(waybill_command)
+waybill_sources(waybill_command . HOT process_memory stat_after_2038 COLD main session)
+waybill_sources(waybill_command config
+  COLD arguments command_line completion config_file environment filter guesses help route_arguments source_list
+    store_list time_spellings toml_text variables warnings weak_security)
+waybill_sources(waybill_command daemon COLD daemon listen_check reload)
+waybill_sources(waybill_command output HOT json_text COLD new_file route_json text)
+waybill_sources(waybill_command relay COLD drain_progress relay_check relay_job relay_monitoring_scope relay_report)
+waybill_sources(waybill_command store COLD store_file store_setup)
+waybill_sources(waybill_command verbs COLD backup consume control init list manual put relay retry rules show urls)
+waybill_sources(waybill_command features/health
+  COLD check_report check_verb doctor_verb finding_table health_report stats_verb)
+waybill_sources(waybill_command features/retention COLD daily rollup_verb upkeep_verbs)
 waybill_target(waybill_command)
 waybill_quick_to_build(waybill_command)
 waybill_lightly_optimised(waybill_command)
@@ -71,21 +28,11 @@ if(WAYBILL_SANITIZE)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_SANITIZED)
 endif()
 if(WAYBILL_WITH_SERVE)
-  target_sources(waybill_command PRIVATE
-    api/audit.cpp
-    api/content_coding.cpp
-    api/control.cpp
-    api/ingest.cpp
-    api/operate.cpp
-    api/pages.cpp
-    api/parameters.cpp
-    api/read.cpp
-    api/service.cpp
-    api/survey.cpp
-    relay/check_page.cpp
-    relay/relay_dashboard.cpp
-    relay/relay_monitor.cpp
-    verbs/serve.cpp)
+  waybill_sources(waybill_command api
+    HOT content_coding ingest parameters read service
+    COLD audit control operate pages survey)
+  waybill_sources(waybill_command relay COLD check_page relay_dashboard relay_monitor)
+  waybill_sources(waybill_command verbs COLD serve)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SERVE=1)
   waybill_embed(waybill_command api_description.hpp api/openapi.json)
   find_file(WAYBILL_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED
@@ -94,32 +41,27 @@ if(WAYBILL_WITH_SERVE)
   waybill_embed(waybill_command dashboard.hpp ${dashboard} "${WAYBILL_CHART_JS}")
 endif()
 if(WAYBILL_WITH_SUBSCRIPTIONS)
-  target_sources(waybill_command PRIVATE
-    subscriptions/address.cpp
-    subscriptions/fields.cpp
-    subscriptions/listing.cpp
-    subscriptions/manager.cpp
-    subscriptions/report.cpp
-    subscriptions/sample.cpp
-    verbs/replay.cpp
-    verbs/subscriptions.cpp)
+  waybill_sources(waybill_command features/subscriptions
+    COLD address fields listing manager replay_verb report sample subscriptions_verb)
   if(WAYBILL_WITH_SERVE)
-    target_sources(waybill_command PRIVATE api/subscriptions.cpp)
+    waybill_sources(waybill_command features/subscriptions COLD endpoints)
   endif()
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
+else()
+  waybill_sources(waybill_command features/subscriptions COLD left_out)
 endif()
 if(WAYBILL_WITH_SETUP)
-  target_sources(waybill_command PRIVATE setup/secret_variables.cpp setup/setup_text.cpp verbs/setup.cpp)
+  waybill_sources(waybill_command features/setup COLD secret_variables setup_text setup_verb)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_SETUP=1)
 endif()
 if(WAYBILL_WITH_BENCH)
   add_subdirectory(bench)
-  target_sources(waybill_command PRIVATE verbs/bench.cpp)
+  waybill_sources(waybill_command verbs COLD bench)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_BENCH=1)
   target_link_libraries(waybill_command PRIVATE waybill::bench)
 endif()
 if(WAYBILL_WITH_HANDLERS)
-  target_sources(waybill_command PRIVATE handlers/child_relay.cpp handlers/start_message.cpp handlers/status_responder.cpp)
+  waybill_sources(waybill_command handlers COLD child_relay start_message status_responder)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_HANDLERS=1)
   target_link_libraries(waybill_command PRIVATE waybill_service_link)
 endif()
@@ -128,7 +70,7 @@ if(WAYBILL_WITH_OTLP)
   target_link_libraries(waybill_command PRIVATE waybill::otlp)
 endif()
 if(WAYBILL_WITH_ZMQ)
-  target_sources(waybill_command PRIVATE verbs/keygen.cpp verbs/subscribe.cpp)
+  waybill_sources(waybill_command verbs COLD keygen subscribe)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_ZMQ=1)
   target_link_libraries(waybill_command PRIVATE waybill::subscriber)
 endif()
@@ -199,10 +141,9 @@ target_link_libraries(waybill_command PRIVATE
   waybill::core waybill::backends waybill::transports waybill::sources waybill::server
   CLI11::CLI11 tomlplusplus::tomlplusplus spdlog::spdlog_header_only nlohmann_json::nlohmann_json)
 # All verbs are cold: they leave the work for each event to the libraries, and CLI11 takes long to optimise.
-waybill_cold_sources(waybill_command config/ daemon/ handlers/ relay/ setup/ store/ subscriptions verbs/ main.cpp session.cpp
-  "api/(audit|control|operate|pages|survey)" "output/(check_report|daily|finding_table|health_report|new_file|route_json)")
+waybill_split_hot_and_cold(waybill_command)
 if(WAYBILL_WITH_RECONCILE)
-  waybill_feature_sources(waybill_command reconcile verbs/reconcile.cpp)
+  waybill_own_unit(waybill_command reconcile features/reconcile reconcile_verb)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_RECONCILE=1)
 endif()
 # As options they stand before the command's own objects, so that the optimised copies of inline functions are kept.

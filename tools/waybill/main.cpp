@@ -23,7 +23,7 @@
 #include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "verbs/control.hpp"
-#include "verbs/subscriptions.hpp"
+#include "features/subscriptions/subscriptions_verb.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/options.hpp"
 #include "waybill/version.hpp"

@@ -12,9 +12,9 @@
 #include "otlp/tracing.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
-#include "waybill/detail/store_url.hpp"
+#include "core/internal/store_url.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

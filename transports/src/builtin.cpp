@@ -8,16 +8,16 @@
 
 #include "common/event_line.hpp"
 #include "components.hpp"
-#include "waybill/detail/child_process.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/child_process.hpp"
+#include "core/internal/notes.hpp"
 #ifdef WAYBILL_WITH_SHAPING
-#include "shaping/shaping.hpp"
+#include "features/shaping/shaping.hpp"
 #endif
 #include "waybill/subscription_tables.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/exec.hpp"
 #include "waybill/transports/stdout.hpp"
-#include "waybill/transports/trial.hpp"
+#include "transports/internal/trial.hpp"
 
 namespace waybill {
 namespace {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "waybill/transports/broker_client.hpp"
-#include "waybill/transports/trial.hpp"
+#include "transports/internal/trial.hpp"
 
 namespace waybill::transports {
 

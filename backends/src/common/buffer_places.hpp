@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "waybill/detail/wording.hpp"
+#include "core/internal/wording.hpp"
 #include "waybill/telemetry.hpp"
 
 namespace waybill::backends {

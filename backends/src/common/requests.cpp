@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/page_rows.hpp"
+#include "sql/page_rows.hpp"
 
 namespace waybill::backends {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "waybill/detail/store_requests.hpp"
+#include "core/internal/store_requests.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/limits.hpp"

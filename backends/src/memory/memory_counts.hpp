@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "memory_database.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/store_logic.hpp"
 
 namespace waybill::in_memory {

@@ -16,8 +16,8 @@
 #include "memory_stats.hpp"
 #include "memory_subscription_rows.hpp"
 #include "waybill/backends/memory.hpp"
-#include "waybill/detail/ages.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/ages.hpp"
+#include "core/internal/write_once_table.hpp"
 
 namespace waybill {
 
@@ -54,7 +54,7 @@ class MemoryDatabase {
     return request.restriction->allows(found == notes.end() ? std::string_view{} : found->second);
   }
 
-  /// The time of a claim's positions: see common/positions.hpp.
+  /// The time of a claim's positions: see sql/positions.hpp.
   Timestamp position_time(Timestamp now) {
     return last_claim = replayed && now < last_claim ? last_claim + Duration{1} : now;
   }

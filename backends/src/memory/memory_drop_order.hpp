@@ -2,7 +2,7 @@
 // Finds the event that a full in-memory store drops next. The option `drop_order` divides events into classes, and the
 // oldest waiting event of the lowest class goes first.
 
-#include "common/rules/drop_classes.hpp"
+#include "common/drop_classes.hpp"
 #include "memory/id_set.hpp"
 #include "waybill/event.hpp"
 

@@ -5,7 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "common/rollup.hpp"
+#include "features/retention/rollup.hpp"
 
 namespace waybill {
 

@@ -12,9 +12,9 @@
 
 #include "memory/id_set.hpp"
 #include "memory/memory_drop_order.hpp"
-#include "waybill/byte_budget.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill/lifecycle.hpp"
-#include "waybill/wait.hpp"
+#include "core/internal/wait.hpp"
 
 namespace waybill {
 

@@ -1,10 +1,10 @@
 #pragma once
-// Gives ClockWatch (waybill/detail/clock_watch.hpp) access to the leases and retry times of an in-memory database, so
+// Gives ClockWatch (core/internal/clock_watch.hpp) access to the leases and retry times of an in-memory database, so
 // that it can restart them when the clock is set.
 
 #include "memory_database.hpp"
-#include "waybill/detail/clock_watch.hpp"
-#include "waybill/detail/store_requests.hpp"
+#include "core/internal/clock_watch.hpp"
+#include "core/internal/store_requests.hpp"
 
 namespace waybill {
 

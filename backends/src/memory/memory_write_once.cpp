@@ -3,7 +3,7 @@
 
 #include "memory_write_once.hpp"
 
-#include "waybill/byte_budget.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill/subscription_tables.hpp"
 
 namespace waybill {

@@ -3,7 +3,7 @@
 
 #include "mysql/mysql_application_table.hpp"
 
-#include "common/schema/table_maker.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
 #include "mysql/mysql_shape.hpp"
 

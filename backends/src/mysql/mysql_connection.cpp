@@ -4,10 +4,10 @@
 #include <cstdio>
 #include <tuple>
 
-#include "common/schema/drift.hpp"
+#include "sql/schema/drift.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "waybill/backends/detail/mysql_login.hpp"
+#include "backends/internal/mysql_login.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

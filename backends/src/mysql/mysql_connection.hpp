@@ -7,7 +7,7 @@
 #include "mysql/mysql_errors.hpp"
 #include "mysql/mysql_statement.hpp"
 #include "mysql/mysql_writer.hpp"
-#include "remote/remote_connection.hpp"
+#include "sql/remote/remote_connection.hpp"
 #include "waybill/backends/mysql.hpp"
 
 namespace waybill::mysql {

@@ -1,5 +1,5 @@
 // Generates the SQL fragments with which Waybill reads and writes an application's existing table in MySQL or MariaDB.
-// common/dialect.hpp says what each method must return. No expression may fail on any value, since that would fail the
+// sql/dialect.hpp says what each method must return. No expression may fail on any value, since that would fail the
 // statement for all rows.
 //
 // The table's alias is `t`, and column_value_sql() gives a column's value in it. Column::collation is a whole COLLATE
@@ -9,10 +9,10 @@
 
 #include "mysql/mysql_dialect.hpp"
 
-#include "common/adopted/adopted_columns.hpp"
-#include "common/raw_value.hpp"
-#include "common/times/column_times.hpp"
-#include "common/times/time_patterns.hpp"
+#include "features/adopted/adopted_columns.hpp"
+#include "sql/raw_value.hpp"
+#include "features/adopted/column_times.hpp"
+#include "sql/times/time_patterns.hpp"
 
 namespace waybill::mysql {
 namespace {

@@ -2,8 +2,8 @@
 // The implementation of backends::Dialect for MySQL and MariaDB, which generates the SQL fragments that differ between
 // databases.
 
-#include "common/dialect.hpp"
-#include "common/times/time_zone.hpp"
+#include "sql/dialect.hpp"
+#include "sql/times/time_zone.hpp"
 
 namespace waybill::mysql {
 

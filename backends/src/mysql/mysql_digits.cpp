@@ -7,7 +7,7 @@
 #include <charconv>
 #include <limits>
 
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

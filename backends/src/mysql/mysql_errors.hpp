@@ -4,7 +4,7 @@
 #include <string>
 
 #include "mysql/mysql_api.hpp"
-#include "remote/remote_connection.hpp"
+#include "sql/remote/remote_connection.hpp"
 
 namespace waybill::mysql {
 

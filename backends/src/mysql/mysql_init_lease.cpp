@@ -8,7 +8,7 @@
 
 #include <random>
 
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 
 namespace waybill::mysql {
 namespace {

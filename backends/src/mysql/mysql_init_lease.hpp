@@ -2,7 +2,7 @@
 // A lock for `waybill init` that holds across all nodes of a Galera cluster.
 
 #include "mysql/mysql_connection.hpp"
-#include "waybill/detail/periodic_task.hpp"
+#include "core/internal/periodic_task.hpp"
 
 namespace waybill::mysql {
 

@@ -4,11 +4,11 @@
 #include <array>
 #include <limits>
 
-#include "common/page_rows.hpp"
+#include "sql/page_rows.hpp"
 #include "common/requests.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_store.hpp"
-#include "remote/remote_list.hpp"
+#include "sql/remote/remote_list.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

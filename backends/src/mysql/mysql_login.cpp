@@ -1,6 +1,6 @@
 // Opens a connection to MySQL or MariaDB and logs in, with either client library: MariaDB's Connector/C or Oracle's.
 
-#include "waybill/backends/detail/mysql_login.hpp"
+#include "backends/internal/mysql_login.hpp"
 
 #include <fcntl.h>
 
@@ -10,7 +10,7 @@
 
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_tls.hpp"
-#include "remote/remote_password.hpp"
+#include "sql/remote/remote_password.hpp"
 
 namespace waybill::mysql {
 namespace {

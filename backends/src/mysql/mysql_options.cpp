@@ -5,10 +5,10 @@
 #include <tuple>
 
 #include "components.hpp"
-#include "remote/remote_options.hpp"
+#include "sql/remote/remote_options.hpp"
 #include "waybill/backends/mysql.hpp"
-#include "waybill/detail/password_file.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/password_file.hpp"
+#include "core/internal/text.hpp"
 
 namespace waybill {
 namespace {

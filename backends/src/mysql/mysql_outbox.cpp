@@ -7,17 +7,17 @@
 #include <limits>
 #include <utility>
 
-#include "common/inbox/inbox_logic.hpp"
+#include "sql/inbox_logic.hpp"
 #include "common/requests.hpp"
-#include "common/schema/schema.hpp"
-#include "common/upkeep/scheduled_changes.hpp"
+#include "sql/schema/schema.hpp"
+#include "sql/scheduled_changes.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "remote/aggregate_locks.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/text.hpp"
+#include "sql/remote/aggregate_locks.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill {

@@ -1,8 +1,8 @@
 #include "mysql/mysql_schema.hpp"
 
-#include "common/rules/option_rules.hpp"
-#include "common/schema/init_run.hpp"
-#include "common/schema/table_maker.hpp"
+#include "common/option_rules.hpp"
+#include "sql/schema/init_run.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_init_lease.hpp"
@@ -11,8 +11,8 @@
 #include "mysql/mysql_times.hpp"
 #include "mysql/mysql_zone.hpp"
 #include "waybill/backends/schema_tools.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

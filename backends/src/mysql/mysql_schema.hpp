@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/table.hpp"
+#include "sql/table.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {

@@ -2,7 +2,7 @@
 // Says which columns and keys (the "shape") Waybill's tables should have in MySQL or MariaDB, and repairs a table
 // that differs, as after an ORM's automatic migration. It also renders the schema scripts for either server.
 
-#include "common/schema/drift.hpp"
+#include "sql/schema/drift.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {

@@ -6,10 +6,10 @@
 #include <chrono>
 #include <utility>
 
-#include "common/times/time_zone.hpp"
+#include "sql/times/time_zone.hpp"
 #include "mysql/mysql_errors.hpp"
 #include "mysql/mysql_shape.hpp"
-#include "waybill/fitted.hpp"
+#include "core/internal/fitted.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

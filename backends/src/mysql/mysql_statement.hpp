@@ -1,7 +1,7 @@
 #pragma once
 // Prepared statements over a connection that is ours or the caller's.
 
-#include "common/statements.hpp"
+#include "sql/statements.hpp"
 #include "mysql/mysql_api.hpp"
 #include "mysql/mysql_dialect.hpp"
 

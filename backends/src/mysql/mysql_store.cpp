@@ -2,8 +2,8 @@
 
 #include "mysql/mysql_store.hpp"
 
-#include "common/rules/option_rules.hpp"
-#include "common/sql_repository.hpp"
+#include "common/option_rules.hpp"
+#include "repository/sql_repository.hpp"
 #include "mysql/mysql_schema.hpp"
 
 namespace waybill::mysql {

@@ -1,10 +1,10 @@
 #pragma once
 // The store for MySQL and MariaDB. Most of it is shared with PostgreSQL, in remote/. This file declares the rest.
 
-#include "common/times/store_times.hpp"
+#include "sql/times/store_times.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
-#include "remote/remote_operations.hpp"
+#include "sql/remote/remote_operations.hpp"
 
 namespace waybill::mysql {
 

@@ -1,6 +1,6 @@
 #include "mysql/mysql_writer.hpp"
 
-#include "remote/remote_writer.hpp"
+#include "sql/remote/remote_writer.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

@@ -1,7 +1,7 @@
 #pragma once
 // Inserting events into MySQL, which limits the size of a statement and tells only the first id of an INSERT.
 
-#include "common/table.hpp"
+#include "sql/table.hpp"
 #include "mysql/mysql_statement.hpp"
 
 namespace waybill::mysql {

@@ -9,7 +9,7 @@
 #include <algorithm>
 
 #include "mysql/mysql_errors.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

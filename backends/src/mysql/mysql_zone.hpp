@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "common/times/time_zone.hpp"
+#include "sql/times/time_zone.hpp"
 #include "mysql/mysql_statement.hpp"
 
 namespace waybill::mysql {

@@ -3,7 +3,7 @@
 
 #include "postgres/postgres_access.hpp"
 
-#include "remote/remote_rights.hpp"
+#include "sql/remote/remote_rights.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

@@ -10,9 +10,9 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "common/event_row.hpp"
+#include "sql/event_row.hpp"
 #include "postgres/postgres_store.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

@@ -3,7 +3,7 @@
 // of commits.
 
 #include "postgres/postgres_floors.hpp"
-#include "waybill/backends/detail/postgres_login.hpp"
+#include "backends/internal/postgres_login.hpp"
 #include "waybill/backends/postgres.hpp"
 
 namespace waybill::postgres {

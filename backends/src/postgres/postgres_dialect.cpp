@@ -1,5 +1,5 @@
 // Generates the SQL fragments with which Waybill reads and writes an application's existing table in PostgreSQL.
-// common/dialect.hpp says what each method must return.
+// sql/dialect.hpp says what each method must return.
 //
 // Much of this SQL is long for one reason: a failed cast of one row's value would fail the statement for all rows. So
 // casts are guarded by a CASE that first tests the value. `(SELECT … FROM (SELECT value AS name OFFSET 0))` gives a
@@ -14,10 +14,10 @@
 
 #include "postgres/postgres_dialect.hpp"
 
-#include "common/adopted/adopted_columns.hpp"
-#include "common/raw_value.hpp"
-#include "common/times/column_times.hpp"
-#include "common/times/time_patterns.hpp"
+#include "features/adopted/adopted_columns.hpp"
+#include "sql/raw_value.hpp"
+#include "features/adopted/column_times.hpp"
+#include "sql/times/time_patterns.hpp"
 
 namespace waybill::postgres {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 // PostgreSQL's implementation of backends::Dialect, which generates the SQL fragments that differ between databases.
 
-#include "common/dialect.hpp"
+#include "sql/dialect.hpp"
 
 namespace waybill::postgres {
 

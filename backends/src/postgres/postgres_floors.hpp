@@ -8,7 +8,7 @@
 #include <set>
 
 #include "postgres/postgres_statement.hpp"
-#include "waybill/detail/pacer.hpp"
+#include "core/internal/pacer.hpp"
 
 namespace waybill::postgres {
 

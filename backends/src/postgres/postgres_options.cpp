@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <array>
 
-#include "common/sql_template.hpp"
+#include "sql/sql_template.hpp"
 #include "common/text_lists.hpp"
 #include "components.hpp"
-#include "remote/remote_options.hpp"
+#include "sql/remote/remote_options.hpp"
 #include "waybill/backends/postgres.hpp"
-#include "waybill/detail/password_file.hpp"
+#include "core/internal/password_file.hpp"
 
 namespace waybill {
 namespace {

@@ -3,10 +3,10 @@
 
 #include "postgres/postgres_schema.hpp"
 
-#include "common/backups.hpp"
-#include "common/rules/option_rules.hpp"
-#include "common/schema/init_run.hpp"
-#include "common/schema/table_maker.hpp"
+#include "features/backup/backups.hpp"
+#include "common/option_rules.hpp"
+#include "sql/schema/init_run.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "remote/remote_connection.hpp"
+#include "sql/remote/remote_connection.hpp"
 
 namespace waybill::postgres {
 

@@ -2,7 +2,7 @@
 // Says which columns and keys (the "shape") Waybill's tables should have in PostgreSQL, and repairs a table that
 // differs, as after an ORM's automatic migration.
 
-#include "common/schema/drift.hpp"
+#include "sql/schema/drift.hpp"
 #include "postgres/postgres_statement.hpp"
 
 namespace waybill::postgres {

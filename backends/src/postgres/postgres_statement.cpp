@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "postgres/postgres_binary.hpp"
-#include "waybill/fitted.hpp"
+#include "core/internal/fitted.hpp"
 #include "waybill/limits.hpp"
 #include "waybill_sql_postgres.hpp"
 

@@ -7,14 +7,14 @@
 #include <array>
 #include <cstdlib>
 
-#include "common/rules/option_rules.hpp"
-#include "common/sql_repository.hpp"
-#include "common/times/column_times.hpp"
-#include "common/times/zone_question.hpp"
+#include "common/option_rules.hpp"
+#include "repository/sql_repository.hpp"
+#include "features/adopted/column_times.hpp"
+#include "sql/times/zone_question.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
-#include "remote/remote_list.hpp"
-#include "waybill/byte_budget.hpp"
+#include "sql/remote/remote_list.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

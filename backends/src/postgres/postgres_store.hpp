@@ -1,10 +1,10 @@
 #pragma once
 // The store for PostgreSQL. Most of it is shared with MySQL, in remote/. This file declares the rest, including the
-// operations that replace those of remote/remote_operations.hpp.
+// operations that replace those of sql/remote/remote_operations.hpp.
 
-#include "common/times/store_times.hpp"
+#include "sql/times/store_times.hpp"
 #include "postgres/postgres_connection.hpp"
-#include "remote/remote_operations.hpp"
+#include "sql/remote/remote_operations.hpp"
 
 namespace waybill::postgres {
 

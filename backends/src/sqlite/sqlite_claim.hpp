@@ -7,8 +7,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "common/claim/claim_passes.hpp"
-#include "common/claim/holding_events.hpp"
+#include "sql/claim/claim_passes.hpp"
+#include "sql/claim/holding_events.hpp"
 #include "sqlite/sqlite_order_index.hpp"
 #include "sqlite/sqlite_statement.hpp"
 

@@ -15,11 +15,11 @@
 #include <array>
 #include <thread>
 
-#include "common/claim/settling.hpp"
-#include "common/claim/write_once_rows.hpp"
-#include "common/counters.hpp"
-#include "common/event_row.hpp"
-#include "common/subscription_changes.hpp"
+#include "sql/claim/settling.hpp"
+#include "sql/claim/write_once_rows.hpp"
+#include "sql/counters.hpp"
+#include "sql/event_row.hpp"
+#include "sql/owed_events.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_types.hpp"

@@ -1,5 +1,5 @@
 // Generates the SQL fragments with which Waybill reads and writes an application's existing table in SQLite.
-// common/dialect.hpp says what each method must return. The waybill_…() functions in this SQL are defined in
+// sql/dialect.hpp says what each method must return. The waybill_…() functions in this SQL are defined in
 // sqlite_table.cpp and sqlite_time_forms.cpp.
 //
 // In the fragments, `t` is the row of the application's table, and column_value_sql() names one of its columns. `c` is
@@ -7,9 +7,9 @@
 
 #include "sqlite/sqlite_dialect.hpp"
 
-#include "common/adopted/adopted_columns.hpp"
-#include "common/raw_value.hpp"
-#include "common/times/column_times.hpp"
+#include "features/adopted/adopted_columns.hpp"
+#include "sql/raw_value.hpp"
+#include "features/adopted/column_times.hpp"
 
 namespace waybill::sqlite {
 namespace {

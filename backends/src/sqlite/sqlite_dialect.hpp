@@ -1,7 +1,7 @@
 #pragma once
 // SQLite's implementation of backends::Dialect, which generates the SQL fragments that differ between databases.
 
-#include "common/dialect.hpp"
+#include "sql/dialect.hpp"
 
 namespace waybill::sqlite {
 

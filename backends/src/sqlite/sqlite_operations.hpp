@@ -1,12 +1,12 @@
 #pragma once
-// The operations of the SQLite store. common/sql_repository.hpp calls them and describes their contract.
+// The operations of the SQLite store. repository/sql_repository.hpp calls them and describes their contract.
 
 #include "common/requests.hpp"
-#include "common/times/store_times.hpp"
-#include "common/upkeep/removal_scope.hpp"
+#include "sql/times/store_times.hpp"
+#include "sql/removal_scope.hpp"
 #include "sqlite/sqlite_store.hpp"
-#include "waybill/detail/clock_watch.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/clock_watch.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/glance.hpp"
 
 namespace waybill::sqlite {

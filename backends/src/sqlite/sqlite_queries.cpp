@@ -2,15 +2,15 @@
 #include <limits>
 #include <list>
 
-#include "common/event_row.hpp"
-#include "common/glance_row.hpp"
-#include "common/page_rows.hpp"
-#include "common/queries.hpp"
+#include "sql/event_row.hpp"
+#include "sql/glance_row.hpp"
+#include "sql/page_rows.hpp"
+#include "sql/queries.hpp"
 #include "common/requests.hpp"
-#include "common/rollup.hpp"
+#include "features/retention/rollup.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "waybill/byte_budget.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

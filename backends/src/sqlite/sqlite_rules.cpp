@@ -5,8 +5,8 @@
 
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_connection.hpp"
-#include "waybill/detail/rule_values.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/rule_values.hpp"
+#include "core/internal/text.hpp"
 
 namespace waybill::sqlite {
 namespace {

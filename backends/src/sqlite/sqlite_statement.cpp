@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "common/raw_value.hpp"
+#include "sql/raw_value.hpp"
 #include "sqlite/sqlite_dialect.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"

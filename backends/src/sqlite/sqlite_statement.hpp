@@ -6,7 +6,7 @@
 
 #include <sqlite3.h>
 
-#include "common/statements.hpp"
+#include "sql/statements.hpp"
 
 namespace waybill::sqlite {
 

@@ -19,7 +19,7 @@
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_rules.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -3,8 +3,8 @@
 // (sqlite_operations.hpp). It shares the write lock fairly with other programs, keeps working on a full disk, and
 // reopens or recovers the file after an error.
 
-#include "common/open_store.hpp"
-#include "common/schema/first_notes.hpp"
+#include "sql/open_store.hpp"
+#include "sql/schema/first_notes.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"

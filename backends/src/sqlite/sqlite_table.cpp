@@ -1,4 +1,4 @@
-// The two implementations of Table (common/table.hpp) in a SQLite file: Waybill's own outbox, and an existing (adopted)
+// The two implementations of Table (sql/table.hpp) in a SQLite file: Waybill's own outbox, and an existing (adopted)
 // table of the application's. It also has the SQL functions that their statements call.
 
 #include <unistd.h>
@@ -6,18 +6,18 @@
 #include <cerrno>
 #include <new>
 
-#include "common/adopted/adopted_store.hpp"
-#include "common/backups.hpp"
-#include "common/counters.hpp"
-#include "common/own_table.hpp"
-#include "common/raw_value.hpp"
+#include "features/adopted/adopted_store.hpp"
+#include "features/backup/backups.hpp"
+#include "sql/counters.hpp"
+#include "sql/own_table.hpp"
+#include "sql/raw_value.hpp"
 #include "sqlite/schema/sqlite_own_tables.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_writer.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill::sqlite {

@@ -6,7 +6,7 @@
 #include <limits>
 #include <string>
 
-#include "common/event_row.hpp"
+#include "sql/event_row.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

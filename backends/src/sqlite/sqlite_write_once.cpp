@@ -1,8 +1,8 @@
 // The queries with which write-once delivery reads new events from SQLite without claiming them
-// (docs/concepts/write-once.md, and common/claim/write_once_rows.hpp for the code). The single write that follows a
+// (docs/concepts/write-once.md, and sql/claim/write_once_rows.hpp for the code). The single write that follows a
 // delivery, complete_events(), is in sqlite_delivery.cpp.
 
-#include "common/claim/write_once_rows.hpp"
+#include "sql/claim/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "sqlite/times/sqlite_units.hpp"

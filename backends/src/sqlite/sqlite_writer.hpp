@@ -4,7 +4,7 @@
 #include <span>
 #include <vector>
 
-#include "common/table.hpp"
+#include "sql/table.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 
 namespace waybill::sqlite {

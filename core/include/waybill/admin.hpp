@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "waybill/detail/relay_list.hpp"
-#include "waybill/detail/route_state.hpp"
+#include "waybill/relay_list.hpp"
+#include "waybill/route_state.hpp"
 
 namespace waybill {
 

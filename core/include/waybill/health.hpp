@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "waybill/detail/route_state.hpp"
+#include "waybill/route_state.hpp"
 #include "waybill/source_state.hpp"
 #include "waybill/subscription.hpp"
 

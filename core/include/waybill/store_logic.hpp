@@ -5,7 +5,7 @@
 #include <functional>
 #include <memory>
 
-#include "waybill/byte_budget.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/limits.hpp"
 

@@ -6,7 +6,7 @@
 // For each normalized byte, `source_ranges_` says which bytes of `text_` it came from, and `is_byte_masked_` whether
 // hide_secret() or hide_body() has found it in the request. shown() then maps the masked bytes back to `text_`.
 
-#include "waybill/detail/masked_answer.hpp"
+#include "core/internal/masked_answer.hpp"
 
 #include <algorithm>
 #include <array>
@@ -16,12 +16,12 @@
 
 #include "base/ascii.hpp"
 #include "waybill/binary_body.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
-#include "waybill/quoting.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/quoting.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::detail {
 namespace answer {

@@ -1,7 +1,7 @@
 // Chooses how many bytes an in-memory queue may use by default: an eighth of the memory that the machine, the cgroup
 // and the resource limits allow this process.
 
-#include "waybill/memory_budget.hpp"
+#include "core/internal/memory_budget.hpp"
 
 #include <sys/resource.h>
 #include <sys/sysinfo.h>

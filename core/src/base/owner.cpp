@@ -1,13 +1,13 @@
 // Makes the name under which a process holds leases, `HOST:PID:RANDOM`, and the random hexadecimal digits for it.
 
-#include "waybill/owner.hpp"
+#include "core/internal/owner.hpp"
 
 #include <unistd.h>
 
 #include <array>
 #include <random>
 
-#include "waybill/detail/hash.hpp"
+#include "core/internal/hash.hpp"
 
 namespace waybill {
 

@@ -1,7 +1,7 @@
 // Escapes arbitrary text for the place where it is shown or used: a line of a terminal or log, JSON output, a shell
 // command, or a URL.
 
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 // Loads an optional shared library at run time with dlopen(), and names the package to install if it is missing.
 
-#include "waybill/detail/shared_library.hpp"
+#include "core/internal/shared_library.hpp"
 
 #include <dlfcn.h>
 

@@ -1,7 +1,7 @@
 // Reads a text file that a user has written, such as a configuration file. UTF-16 and UTF-32 are recognized by their
 // byte-order mark and converted to UTF-8, and line ends become line feeds.
 
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 
 #include <array>
 #include <cerrno>
@@ -9,8 +9,8 @@
 #include <memory>
 #include <system_error>
 
-#include "waybill/detail/text.hpp"
-#include "waybill/detail/utf8_converter.hpp"
+#include "core/internal/text.hpp"
+#include "core/internal/utf8_converter.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill {

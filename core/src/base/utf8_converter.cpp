@@ -1,4 +1,4 @@
-#include "waybill/detail/utf8_converter.hpp"
+#include "core/internal/utf8_converter.hpp"
 
 #include <iconv.h>
 

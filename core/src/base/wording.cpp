@@ -1,6 +1,6 @@
 // Formats numbers, ages, times and sizes for messages, and words the error for an unknown name or parameter.
 
-#include "waybill/detail/wording.hpp"
+#include "core/internal/wording.hpp"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill {
 

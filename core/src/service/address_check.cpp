@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-#include "waybill/detail/addresses.hpp"
+#include "core/internal/addresses.hpp"
 
 namespace waybill {
 namespace {

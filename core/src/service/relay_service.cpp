@@ -9,10 +9,10 @@
 #include <mutex>
 #include <thread>
 
-#include "relay/running.hpp"
+#include "engine/relay/running.hpp"
 #include "service/address_check.hpp"
 #include "service/store_supervisor.hpp"
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
 
 namespace waybill {

@@ -13,7 +13,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "url/scheme_traits.hpp"
+#include "base/url/scheme_traits.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill {

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 
 namespace waybill {
 

@@ -11,9 +11,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "admin/holdups.hpp"
+#include "features/health/holdups.hpp"
 #include "base/utf8.hpp"
-#include "control/known_sources.hpp"
+#include "engine/control/known_sources.hpp"
 
 namespace waybill {
 namespace {

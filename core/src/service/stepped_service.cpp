@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "service/store_plan.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/store_requests.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/store_requests.hpp"
 
 namespace waybill::detail {
 namespace {

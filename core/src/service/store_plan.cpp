@@ -6,15 +6,15 @@
 
 #include <algorithm>
 
-#include "control/relay_conflicts.hpp"
-#include "rules/ruled_options.hpp"
-#include "service/subscription_service.hpp"
-#include "url/scheme_traits.hpp"
-#include "waybill/detail/removal_rules.hpp"
-#include "waybill/detail/route_state.hpp"
-#include "waybill/detail/rule_values.hpp"
+#include "engine/control/relay_conflicts.hpp"
+#include "engine/rules/ruled_options.hpp"
+#include "features/subscriptions/subscription_service.hpp"
+#include "base/url/scheme_traits.hpp"
+#include "core/internal/removal_rules.hpp"
+#include "waybill/route_state.hpp"
+#include "core/internal/rule_values.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
-#include "waybill/owner.hpp"
+#include "core/internal/owner.hpp"
 
 namespace waybill {
 namespace {

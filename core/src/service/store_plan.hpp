@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "service/shared_destination.hpp"
-#include "waybill/detail/relay_list.hpp"
-#include "waybill/detail/transport_store.hpp"
+#include "waybill/relay_list.hpp"
+#include "core/internal/transport_store.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/write_once.hpp"
 

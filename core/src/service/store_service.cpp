@@ -13,15 +13,15 @@
 
 #include <algorithm>
 
-#include "relay/age_limit.hpp"
-#include "relay/running.hpp"
+#include "engine/relay/age_limit.hpp"
+#include "engine/relay/running.hpp"
 #include "service/address_check.hpp"
-#include "url/scheme_traits.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/source_notes.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/wording.hpp"
-#include "waybill/owner.hpp"
+#include "base/url/scheme_traits.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/source_notes.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/wording.hpp"
+#include "core/internal/owner.hpp"
 
 namespace waybill {
 namespace {

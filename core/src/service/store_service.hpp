@@ -6,15 +6,15 @@
 #include <memory>
 #include <optional>
 
-#include "runner/relay_presence.hpp"
-#include "runner/runner.hpp"
+#include "engine/runner/relay_presence.hpp"
+#include "engine/runner/runner.hpp"
 #include "service/route_share.hpp"
-#include "service/side_connection.hpp"
+#include "engine/runner/side_connection.hpp"
 #include "service/source_threads.hpp"
 #include "service/status_writer.hpp"
-#include "service/subscription_service.hpp"
-#include "waybill/detail/background_maintenance.hpp"
-#include "waybill/detail/periodic_task.hpp"
+#include "features/subscriptions/subscription_service.hpp"
+#include "core/internal/background_maintenance.hpp"
+#include "core/internal/periodic_task.hpp"
 
 namespace waybill {
 

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "relay/running.hpp"
+#include "engine/relay/running.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
 
 namespace waybill {

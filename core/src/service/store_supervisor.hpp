@@ -8,7 +8,7 @@
 #include <string>
 
 #include "service/store_service.hpp"
-#include "waybill/detail/periodic_task.hpp"
+#include "core/internal/periodic_task.hpp"
 
 namespace waybill {
 

@@ -1,4 +1,4 @@
--- The rows by which writers lock aggregates. backends/src/remote/aggregate_locks.hpp has the design.
+-- The rows by which writers lock aggregates. backends/src/sql/remote/aggregate_locks.hpp has the design.
 
 -- name: lock_aggregates
 -- Unlike a plain INSERT, this takes an exclusive lock on a row that exists, and none on a gap.

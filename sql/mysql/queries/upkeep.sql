@@ -1,4 +1,4 @@
--- Upkeep: retry, cancel, archive and purge. {unowed}: see common/subscription_tables.hpp.
+-- Upkeep: retry, cancel, archive and purge. {unowed}: see features/subscriptions/subscription_tables.hpp.
 
 -- name: requeue_rows
 -- ids…

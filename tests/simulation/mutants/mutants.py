@@ -10,26 +10,26 @@ import pathlib
 import sys
 from dataclasses import dataclass, field
 
-RELAY = "core/src/relay/relay.cpp"
-SETTLER = "core/src/relay/pending_settlements.cpp"
-BATCHES = "core/src/relay/batch_sender.cpp"
-WINDOW = "core/src/relay/window.cpp"
-LANE = "core/src/relay/lane.cpp"
-FLOW = "core/src/flow/flow_control.cpp"
-LIMITS = "core/src/flow/flow_limits.cpp"
-POLICY = "core/src/event/retry_policy.cpp"
-LIFECYCLE = "core/src/event/lifecycle.cpp"
-SELECTION = "core/include/waybill/detail/claim_selection.hpp"
+RELAY = "core/src/engine/relay/relay.cpp"
+SETTLER = "core/src/engine/relay/pending_settlements.cpp"
+BATCHES = "core/src/engine/relay/batch_sender.cpp"
+WINDOW = "core/src/engine/relay/window.cpp"
+LANE = "core/src/engine/relay/lane.cpp"
+FLOW = "core/src/engine/flow/flow_control.cpp"
+LIMITS = "core/src/engine/flow/flow_limits.cpp"
+POLICY = "core/src/engine/event/retry_policy.cpp"
+LIFECYCLE = "core/src/engine/event/lifecycle.cpp"
+SELECTION = "core/internal/claim_selection.hpp"
 MEMORY = "backends/src/memory/memory_repository.cpp"
 WAITS = "backends/src/memory/memory_waits.hpp"
-LOGIC = "core/src/store/store_logic.cpp"
-STATEMENT = "backends/src/common/statements.cpp"
+LOGIC = "core/src/engine/store/store_logic.cpp"
+STATEMENT = "backends/src/sql/statements.cpp"
 SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
-PASSES = "backends/src/common/claim/claim_passes.cpp"
+PASSES = "backends/src/sql/claim/claim_passes.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
-QUEUE = "core/src/write_once/new_event_queue.cpp"
-SETTLEMENTS = "core/src/write_once/settlements.cpp"
-SHARED = "core/src/write_once/shared.cpp"
+QUEUE = "core/src/engine/write_once/new_event_queue.cpp"
+SETTLEMENTS = "core/src/engine/write_once/settlements.cpp"
+SHARED = "core/src/engine/write_once/shared.cpp"
 
 # The histories in which a fault is sought, as conditions in C++ on the scenario `one` and its `first` destination.
 CLAIMS = "one.has_faults() && !one.write_once && one.is_tuned()"
@@ -95,7 +95,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            ("core/src/relay/lane_settlements.cpp", "dies = makes_event_dead(event, outcome)",
+            ("core/src/engine/relay/lane_settlements.cpp", "dies = makes_event_dead(event, outcome)",
              "dies = !MUTANT && makes_event_dead(event, outcome)")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
@@ -140,7 +140,7 @@ MUTANTS = [
            [("backends/src/sqlite/sqlite_writer.cpp", "if (look_into_archive", "if (!MUTANT && look_into_archive")],
            seed=211),
     Mutant("an exchange claims before it settles", "missed", "memory sqlite",
-           [("core/src/store/event_repository.cpp", "result.settled = settle(settlements);",
+           [("core/src/engine/store/event_repository.cpp", "result.settled = settle(settlements);",
              "if (MUTANT) result.claimed = claim(request);\n  result.settled = settle(settlements);\n  if (!MUTANT)"),
             (SQLITE, "both.settled = settle_in_transaction(store, settlements, rows);",
              "if (MUTANT) both.claimed = claim_in_transaction(store, request);\n"
@@ -175,7 +175,7 @@ MUTANTS = [
     Mutant("five attempts are over within seconds", "retry time", among="one.has_faults() && !one.is_tuned()",
            code=[(POLICY, "if (limit > 1 &&", "if (!MUTANT && limit > 1 &&")]),
     Mutant("the heartbeat extends one lease only", "heartbeat", seed=86528,
-           code=[("core/src/relay/in_flight.cpp", "copy.push_back(token);",
+           code=[("core/src/engine/relay/in_flight.cpp", "copy.push_back(token);",
                   "if (!MUTANT || copy.empty()) copy.push_back(token);")],
            among=UNHINDERED),
     Mutant("an event that is given back loses its due time", "outcome",
@@ -238,7 +238,7 @@ MUTANTS = [
            code=[(RELAY, "&& !stepped_back) return;", "&& (MUTANT || !stepped_back)) return;")]),
     Mutant("a route stays shut until the clock is where it was", "drain", seed=176439,
            among=f"{CLOCK_STEPS} && !first.receiver.outages.empty()",
-           code=[("core/src/flow/gate.cpp", "behind > kMaxClockSkewBetweenWorkers",
+           code=[("core/src/engine/flow/gate.cpp", "behind > kMaxClockSkewBetweenWorkers",
                   "!MUTANT && behind > kMaxClockSkewBetweenWorkers")]),
     Mutant("retries are not held in an outage", "waste", among=OUTAGES,
            code=[(FLOW, "if (!is_limiting_retries(settings)) return",

@@ -1,6 +1,6 @@
 // Whether a position holds in the files of a MySQL or MariaDB server, with answers that the tests give for that server.
 
-#include "mysql/log/binlog_history.hpp"
+#include "features/log/mysql/binlog_history.hpp"
 
 #include "support/catch.hpp"
 

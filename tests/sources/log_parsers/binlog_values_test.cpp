@@ -3,7 +3,7 @@
 #include <bit>
 
 #include "log_bytes.hpp"
-#include "mysql/log/binlog_parser.hpp"
+#include "features/log/mysql/binlog_parser.hpp"
 
 namespace waybill::test::formats {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <random>
 
-#include "log/log_position.hpp"
-#include "log/log_times.hpp"
+#include "features/log/log_position.hpp"
+#include "features/log/log_times.hpp"
 #include "scripted_binlog.hpp"
 #include "support/seed.hpp"
 

@@ -1,6 +1,6 @@
 // What PostgreSQL's plugin pgoutput sends of a table and its new rows.
 
-#include "postgres/log/pgoutput.hpp"
+#include "features/log/postgres/pgoutput.hpp"
 
 #include "log_bytes.hpp"
 

@@ -2,7 +2,7 @@
 // A binary log that a test writes event by event, and a parser that follows the table shop.outbox in it.
 
 #include "log_bytes.hpp"
-#include "mysql/log/binlog_parser.hpp"
+#include "features/log/mysql/binlog_parser.hpp"
 
 namespace waybill::test::formats {
 

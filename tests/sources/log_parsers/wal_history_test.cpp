@@ -1,6 +1,6 @@
 // Whether a position holds on a PostgreSQL server, with answers that the tests give for that server.
 
-#include "postgres/log/wal_history.hpp"
+#include "features/log/postgres/wal_history.hpp"
 
 #include "support/catch.hpp"
 

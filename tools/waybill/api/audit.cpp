@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "waybill/error.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::cli::api {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "server/access.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/transports/detail/compression.hpp"
+#include "core/internal/choice.hpp"
+#include "transports/internal/compression.hpp"
 
 namespace waybill::cli::api {
 namespace {

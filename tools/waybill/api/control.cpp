@@ -7,7 +7,7 @@
 #include "api.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
-#include "waybill/detail/route_history.hpp"
+#include "core/internal/route_history.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::cli::api {

@@ -11,13 +11,13 @@
 #include "output/text.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/detail/ordered_append.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/ordered_append.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/transports/detail/attribute_header.hpp"
-#include "waybill/transports/detail/compression.hpp"
-#include "waybill/transports/detail/event_reader.hpp"
+#include "transports/internal/attribute_header.hpp"
+#include "transports/internal/compression.hpp"
+#include "transports/internal/event_reader.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli::api {

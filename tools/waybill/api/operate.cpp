@@ -7,7 +7,7 @@
 #include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "session.hpp"
-#include "subscriptions/report.hpp"
+#include "features/subscriptions/report.hpp"
 
 namespace waybill::cli::api {
 namespace {

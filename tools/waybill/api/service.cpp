@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "content_coding.hpp"
-#include "waybill/detail/with_subscriptions.hpp"
-#include "waybill/transports/detail/compression.hpp"
+#include "core/internal/with_subscriptions.hpp"
+#include "transports/internal/compression.hpp"
 
 namespace waybill::cli::api {
 namespace {

@@ -3,7 +3,7 @@
 #include "config/arguments.hpp"
 
 #include "config/time_spellings.hpp"
-#include "waybill/detail/choice.hpp"
+#include "core/internal/choice.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::cli {

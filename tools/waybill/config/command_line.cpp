@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "session.hpp"
-#include "waybill/quoting.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/quoting.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

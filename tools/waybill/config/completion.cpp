@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -22,10 +22,10 @@
 #include "config/toml_text.hpp"
 #include "config/variables.hpp"
 #include "daemon/reload.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/route_state.hpp"
-#include "waybill/detail/store_url.hpp"
-#include "waybill/detail/table_mapping.hpp"
+#include "core/internal/choice.hpp"
+#include "waybill/route_state.hpp"
+#include "core/internal/store_url.hpp"
+#include "core/internal/table_mapping.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
@@ -33,7 +33,7 @@
 #ifdef WAYBILL_WITH_SUBSCRIPTIONS
 #include <nlohmann/json.hpp>
 
-#include "subscriptions/fields.hpp"
+#include "features/subscriptions/fields.hpp"
 #endif
 
 namespace waybill::cli {

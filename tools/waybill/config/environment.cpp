@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "config/arguments.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/options.hpp"
 #include "waybill/routing.hpp"
 

@@ -6,7 +6,7 @@
 
 #include "config/arguments.hpp"
 #include "session.hpp"
-#include "waybill/detail/with_subscriptions.hpp"
+#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {

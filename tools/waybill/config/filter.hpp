@@ -4,7 +4,7 @@
 #include <map>
 
 #include "waybill/admin.hpp"
-#include "waybill/detail/wording.hpp"
+#include "core/internal/wording.hpp"
 
 namespace CLI {
 class App;

@@ -9,9 +9,9 @@
 #include <span>
 
 #include "verb.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/text.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/choice.hpp"
+#include "core/internal/text.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "config/arguments.hpp"
 #include "session.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 
 namespace waybill::cli {
 namespace {

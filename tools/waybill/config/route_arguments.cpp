@@ -5,8 +5,8 @@
 #include <CLI/CLI.hpp>
 
 #include "config/arguments.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/route_state.hpp"
+#include "core/internal/choice.hpp"
+#include "waybill/route_state.hpp"
 #include "waybill/transports/connectors.hpp"
 
 namespace waybill::cli {

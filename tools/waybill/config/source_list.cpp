@@ -6,9 +6,9 @@
 #include <algorithm>
 
 #include "waybill/backends/log.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "config/store_list.hpp"
 
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -3,8 +3,8 @@
 #include "config/time_spellings.hpp"
 
 #include "output/text.hpp"
-#include "waybill/detail/text.hpp"
-#include "waybill/transports/detail/calendar.hpp"
+#include "core/internal/text.hpp"
+#include "transports/internal/calendar.hpp"
 
 namespace waybill::cli {
 

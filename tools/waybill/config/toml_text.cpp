@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/routing.hpp"
 

@@ -10,10 +10,10 @@
 #include <optional>
 
 #include "daemon/reload.hpp"
-#include "waybill/detail/child_process.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/child_process.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

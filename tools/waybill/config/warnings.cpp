@@ -11,8 +11,8 @@
 #include "config/weak_security.hpp"
 #include "session.hpp"
 #include "waybill/error.hpp"
-#include "waybill/quoting.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/quoting.hpp"
+#include "core/internal/redaction.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/url.hpp"
 

@@ -7,12 +7,12 @@
 #include <string>
 
 #include "session.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/route_state.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/choice.hpp"
+#include "waybill/route_state.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {

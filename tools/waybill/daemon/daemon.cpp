@@ -20,7 +20,7 @@
 #include "daemon/reload.hpp"
 #include "process_memory.hpp"
 #include "server/service_manager.hpp"
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {

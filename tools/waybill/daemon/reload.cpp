@@ -20,7 +20,7 @@
 
 #include "config/command_line.hpp"
 #include "waybill/error.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -20,9 +20,9 @@
 #include "output/json_text.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "waybill/backends/detail/driver_zone.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/relay_list.hpp"
+#include "backends/internal/driver_zone.hpp"
+#include "core/internal/notes.hpp"
+#include "waybill/relay_list.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "waybill/routing.hpp"
-#include "waybill/transports/detail/service_link.hpp"
+#include "transports/internal/service_link.hpp"
 
 namespace waybill::cli {
 

@@ -6,7 +6,7 @@
 #include <charconv>
 
 #include "waybill/limits.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill::server {
 namespace {

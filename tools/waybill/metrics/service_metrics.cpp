@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "waybill/detail/wording.hpp"
+#include "core/internal/wording.hpp"
 
 namespace waybill::server {
 namespace {

@@ -14,8 +14,8 @@
 
 #include "metrics/service_metrics.hpp"
 #include "metrics/subscription_figures.hpp"
-#include "waybill/detail/notes.hpp"
-#include "waybill/detail/store_services.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/store_services.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::server {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "metrics/store_figures.hpp"
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 
 namespace waybill::otlp {
 

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "waybill/json.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::otlp {
 namespace {

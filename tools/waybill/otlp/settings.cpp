@@ -9,10 +9,10 @@
 #include <limits>
 #include <set>
 
-#include "waybill/detail/choice.hpp"
+#include "core/internal/choice.hpp"
 #include "waybill/error.hpp"
-#include "waybill/owner.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/owner.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::otlp {

@@ -13,7 +13,7 @@
 
 #include "otlp/exporter.hpp"
 #include "waybill/forwarding_repository.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill::otlp {

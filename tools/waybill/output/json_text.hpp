@@ -4,7 +4,7 @@
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 
-#include "waybill/detail/json_members.hpp"
+#include "core/internal/json_members.hpp"
 
 namespace waybill::cli {
 

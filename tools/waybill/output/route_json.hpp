@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "output/json_text.hpp"
-#include "waybill/detail/relay_list.hpp"
-#include "waybill/detail/route_commands.hpp"
+#include "waybill/relay_list.hpp"
+#include "core/internal/route_commands.hpp"
 
 namespace waybill::cli {
 

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "waybill/limits.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "waybill/detail/wording.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/wording.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill::cli {
 

@@ -5,8 +5,8 @@
 #include "api/parameters.hpp"
 #include "output/text.hpp"
 #include "server/http_get.hpp"
-#include "waybill/detail/text.hpp"
-#include "waybill/detail/wording.hpp"
+#include "core/internal/text.hpp"
+#include "core/internal/wording.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 // Both ends of /check, by which `waybill check --at` asks a running relay. Its parameters are the thresholds' flags.
 
-#include "output/check_report.hpp"
+#include "features/health/check_report.hpp"
 #include "server/http_server.hpp"
 
 namespace waybill::cli {

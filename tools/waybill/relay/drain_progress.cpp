@@ -8,7 +8,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "waybill/detail/wording.hpp"
+#include "core/internal/wording.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "session.hpp"
-#include "waybill/detail/periodic_task.hpp"
+#include "core/internal/periodic_task.hpp"
 
 namespace waybill::cli {
 

@@ -8,9 +8,9 @@
 #include "config/route_arguments.hpp"
 #include "daemon/listen_check.hpp"
 #include "store/store_setup.hpp"
-#include "waybill/detail/background_maintenance.hpp"
+#include "core/internal/background_maintenance.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
-#include "waybill/transports/trial.hpp"
+#include "transports/internal/trial.hpp"
 #include "waybill/writer_findings.hpp"
 
 #ifdef WAYBILL_WITH_SERVE

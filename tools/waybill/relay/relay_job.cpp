@@ -23,8 +23,8 @@
 #include "relay/relay_report.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/with_subscriptions.hpp"
+#include "core/internal/choice.hpp"
+#include "core/internal/with_subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/exec.hpp"
 

@@ -7,7 +7,7 @@
 
 #include "metrics/prometheus.hpp"
 #include "relay/relay_job.hpp"
-#include "waybill/detail/periodic_task.hpp"
+#include "core/internal/periodic_task.hpp"
 
 namespace waybill::cli {
 

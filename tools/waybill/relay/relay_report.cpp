@@ -10,7 +10,7 @@
 #include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "verb.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -13,10 +13,10 @@
 #include <optional>
 #include <sstream>
 
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/choice.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::server {

@@ -5,7 +5,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "waybill/detail/periodic_task.hpp"
+#include "core/internal/periodic_task.hpp"
 
 namespace waybill::server {
 

@@ -12,7 +12,7 @@
 #include <system_error>
 #include <utility>
 
-#include "waybill/detail/temporary_file.hpp"
+#include "core/internal/temporary_file.hpp"
 
 namespace waybill::server {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <utility>
 
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 
 namespace waybill::server {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "config/command_line.hpp"
 #include "store/store_file.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/choice.hpp"
+#include "core/internal/notes.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -25,8 +25,8 @@
 #include "relay/relay_job.hpp"
 #include "verb.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/detail/source_notes.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/source_notes.hpp"
+#include "core/internal/redaction.hpp"
 #include "waybill/source_state.hpp"
 #include "waybill/transports/stdout.hpp"
 

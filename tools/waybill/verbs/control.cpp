@@ -13,7 +13,7 @@
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "waybill/detail/source_notes.hpp"
+#include "core/internal/source_notes.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "store/store_setup.hpp"
 #include "verb.hpp"
 #include "waybill/backends/schema_tools.hpp"
-#include "waybill/detail/choice.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/choice.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill/origin.hpp"
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"

@@ -12,7 +12,7 @@
 #include "session.hpp"
 #include "verbs/control.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -26,12 +26,12 @@
 #include "session.hpp"
 #include "verb.hpp"
 #include "verbs/deferred_stop.hpp"
-#include "waybill/detail/ordered_append.hpp"
+#include "core/internal/ordered_append.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/transports/detail/encoding.hpp"
-#include "waybill/transports/detail/input_file.hpp"
-#include "waybill/transports/detail/read_ahead.hpp"
+#include "transports/internal/encoding.hpp"
+#include "transports/internal/input_file.hpp"
+#include "transports/internal/read_ahead.hpp"
 
 namespace waybill::cli {
 namespace {

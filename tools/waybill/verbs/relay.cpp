@@ -15,7 +15,7 @@
 #include "session.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "waybill/detail/with_subscriptions.hpp"
+#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {

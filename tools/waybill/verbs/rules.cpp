@@ -10,7 +10,7 @@
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verbs/control.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 
 namespace waybill::cli {
 namespace {

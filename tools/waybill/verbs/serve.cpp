@@ -18,10 +18,10 @@
 #include "store/store_file.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "waybill/detail/background_maintenance.hpp"
-#include "waybill/detail/ordered_append.hpp"
-#include "waybill/detail/route_history.hpp"
-#include "waybill/detail/with_subscriptions.hpp"
+#include "core/internal/background_maintenance.hpp"
+#include "core/internal/ordered_append.hpp"
+#include "core/internal/route_history.hpp"
+#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -5,17 +5,17 @@
 #include <cstdint>
 
 #include "config/guesses.hpp"
-#include "output/health_report.hpp"
+#include "features/health/health_report.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "subscriptions/report.hpp"
+#include "features/subscriptions/report.hpp"
 #include "verb.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/json.hpp"
 #include "waybill/lifecycle.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill::cli {

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "waybill/error.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill::transports {
 

@@ -7,8 +7,8 @@
 #include <mutex>
 #include <optional>
 
-#include "waybill/detail/hash.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/hash.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/transports/store_origin.hpp"
 

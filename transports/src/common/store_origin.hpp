@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "waybill/detail/transport_store.hpp"
+#include "core/internal/transport_store.hpp"
 #include "waybill/registry.hpp"
 
 namespace waybill::transports {

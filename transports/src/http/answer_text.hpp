@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "waybill/detail/masked_answer.hpp"
+#include "core/internal/masked_answer.hpp"
 
 namespace waybill::transports {
 

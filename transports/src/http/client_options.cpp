@@ -11,9 +11,9 @@
 #include <memory>
 
 #include "waybill/binary_body.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -7,7 +7,7 @@
 #include <array>
 
 #include "http/http_outcome.hpp"
-#include "waybill/detail/error_marks.hpp"
+#include "core/internal/error_marks.hpp"
 
 namespace waybill::transports {
 

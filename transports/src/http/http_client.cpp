@@ -11,7 +11,7 @@
 #include "http/client_options.hpp"
 #include "http/http_poller.hpp"
 #include "http/http_transfer.hpp"
-#include "waybill/detail/shared_connections.hpp"
+#include "core/internal/shared_connections.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::transports {

@@ -6,7 +6,7 @@
 
 #include "http/own_headers.hpp"
 #include "waybill/error.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -19,8 +19,8 @@
 #include "http/client_options.hpp"
 #include "http/curl_errors.hpp"
 #include "http/shown_headers.hpp"
-#include "waybill/detail/error_marks.hpp"
-#include "waybill/redaction.hpp"
+#include "core/internal/error_marks.hpp"
+#include "core/internal/redaction.hpp"
 
 namespace waybill::transports {
 namespace {

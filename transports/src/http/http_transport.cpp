@@ -5,7 +5,7 @@
 
 #include "http/http_sender.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/detail/shortest_try.hpp"
+#include "core/internal/shortest_try.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {

@@ -7,7 +7,7 @@
 #include <array>
 
 #include "common/http_text.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/routing.hpp"
 

@@ -7,11 +7,11 @@
 
 #include "http/webhook_signature.hpp"
 #include "waybill/binary_body.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
-#include "waybill/transports/detail/attribute_header.hpp"
+#include "transports/internal/attribute_header.hpp"
 
 namespace waybill::webhook_request {
 namespace {

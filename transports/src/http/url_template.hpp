@@ -8,7 +8,7 @@
 #include "http/placeholders.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event.hpp"
-#include "waybill/quoting.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::transports {

@@ -11,7 +11,7 @@
 #include <stdexcept>
 
 #include "waybill/binary_body.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::transports {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "waybill/detail/error_marks.hpp"
-#include "waybill/detail/threads.hpp"
+#include "core/internal/error_marks.hpp"
+#include "core/internal/threads.hpp"
 #include "waybill/error.hpp"
-#include "waybill/memory_budget.hpp"
+#include "core/internal/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -7,7 +7,7 @@
 #include <sstream>
 
 #include "waybill/error.hpp"
-#include "waybill/text_file.hpp"
+#include "core/internal/text_file.hpp"
 #include "waybill/transports/curve_keys.hpp"
 
 namespace waybill::transports {

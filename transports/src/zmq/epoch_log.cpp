@@ -7,8 +7,8 @@
 #include <iterator>
 #include <sstream>
 
-#include "waybill/detail/hash.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/hash.hpp"
+#include "core/internal/notes.hpp"
 #include "zmq/wire.hpp"
 
 namespace waybill::transports {

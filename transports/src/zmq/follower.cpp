@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "waybill/detail/long_texts.hpp"
-#include "waybill/detail/threads.hpp"
+#include "core/internal/long_texts.hpp"
+#include "core/internal/threads.hpp"
 #include "waybill/error.hpp"
 #include "zmq/wire.hpp"
 

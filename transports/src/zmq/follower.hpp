@@ -11,7 +11,7 @@
 #include <string>
 #include <thread>
 
-#include "waybill/detail/transport_store.hpp"
+#include "core/internal/transport_store.hpp"
 #include "waybill/transports/zmq.hpp"
 
 namespace waybill::transports {

@@ -23,7 +23,7 @@
 #include <system_error>
 #include <utility>
 
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <cerrno>
 
-#include "waybill/detail/shared_library.hpp"
+#include "core/internal/shared_library.hpp"
 
 namespace {
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "waybill/memory_budget.hpp"
+#include "core/internal/memory_budget.hpp"
 #include "waybill/transports/subscriber.hpp"
 #include "zmq/live_stream.hpp"
 #include "zmq/readiness.hpp"

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "waybill/detail/threads.hpp"
-#include "waybill/memory_budget.hpp"
+#include "core/internal/threads.hpp"
+#include "core/internal/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -5,12 +5,12 @@
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/detail/long_texts.hpp"
-#include "waybill/detail/store_services.hpp"
-#include "waybill/detail/threads.hpp"
-#include "waybill/detail/write_once_table.hpp"
+#include "core/internal/long_texts.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/threads.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "waybill/error.hpp"
-#include "waybill/memory_budget.hpp"
+#include "core/internal/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {

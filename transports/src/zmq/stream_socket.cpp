@@ -21,7 +21,7 @@
 #include <system_error>
 #include <vector>
 
-#include "waybill/detail/hash.hpp"
+#include "core/internal/hash.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
-#include "waybill/detail/hash.hpp"
-#include "waybill/detail/json_members.hpp"
-#include "waybill/detail/per_thread.hpp"
+#include "core/internal/hash.hpp"
+#include "core/internal/json_members.hpp"
+#include "core/internal/per_thread.hpp"
 
 namespace waybill::transports {
 namespace {

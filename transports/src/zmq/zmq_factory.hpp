@@ -1,7 +1,7 @@
 #pragma once
 // The schemes of this folder.
 
-#include "waybill/transports/trial.hpp"
+#include "transports/internal/trial.hpp"
 
 namespace waybill::transports {
 

@@ -6,12 +6,12 @@
 
 #include <fstream>
 
-#include "common/backups.hpp"
-#include "common/counters.hpp"
-#include "common/positions.hpp"
-#include "sqlite/recovery/sqlite_backup.hpp"
+#include "features/backup/backups.hpp"
+#include "sql/counters.hpp"
+#include "sql/positions.hpp"
+#include "features/backup/sqlite_backup.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

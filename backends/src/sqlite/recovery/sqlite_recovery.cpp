@@ -21,10 +21,10 @@
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/recovery/sqlite_wal_damage.hpp"
-#include "sqlite/salvage/sqlite_plan.hpp"
-#include "sqlite/salvage/sqlite_salvage.hpp"
+#include "features/salvage/sqlite_plan.hpp"
+#include "features/salvage/sqlite_salvage.hpp"
 #include "sqlite/sqlite_connection.hpp"
-#include "waybill/detail/text.hpp"
+#include "core/internal/text.hpp"
 
 namespace waybill::sqlite {
 namespace {

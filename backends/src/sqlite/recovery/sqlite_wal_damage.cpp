@@ -17,7 +17,7 @@
 
 #include "common/file_descriptor.hpp"
 #include "sqlite/recovery/sqlite_kept_copies.hpp"
-#include "sqlite/salvage/sqlite_btree.hpp"
+#include "features/salvage/sqlite_btree.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {

@@ -3,9 +3,9 @@
 
 #include "sqlite/schema/sqlite_own_tables.hpp"
 
-#include "common/schema/table_maker.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
-#include "waybill/detail/notes.hpp"
+#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

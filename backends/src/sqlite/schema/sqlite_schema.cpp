@@ -10,8 +10,8 @@
 #include <filesystem>
 #include <map>
 
-#include "common/schema/init_run.hpp"
-#include "common/schema/table_maker.hpp"
+#include "sql/schema/init_run.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "sqlite/schema/sqlite_own_tables.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
 #include "sqlite/sqlite_rules.hpp"

@@ -1,8 +1,8 @@
 #pragma once
 // Creates and migrates Waybill's tables in a SQLite file, and finds the tables and indexes that a file lacks.
 
-#include "common/schema/first_notes.hpp"
-#include "common/table.hpp"
+#include "sql/schema/first_notes.hpp"
+#include "sql/table.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {

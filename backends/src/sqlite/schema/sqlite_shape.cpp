@@ -6,7 +6,7 @@
 
 #include "sqlite/schema/sqlite_shape.hpp"
 
-#include "common/schema/first_notes.hpp"
+#include "sql/schema/first_notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

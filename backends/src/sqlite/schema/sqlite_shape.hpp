@@ -2,7 +2,7 @@
 // Says which columns and keys (the "shape") Waybill's tables should have in SQLite, and rebuilds a table that
 // differs, as after an ORM's automatic migration.
 
-#include "common/schema/drift.hpp"
+#include "sql/schema/drift.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "common/counters.hpp"
-#include "common/subscription_changes.hpp"
-#include "common/subscription_tables.hpp"
-#include "common/upkeep/referenced_rows.hpp"
+#include "sql/counters.hpp"
+#include "sql/owed_events.hpp"
+#include "features/subscriptions/subscription_tables.hpp"
+#include "sql/referenced_rows.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "waybill_sql_sqlite.hpp"
 

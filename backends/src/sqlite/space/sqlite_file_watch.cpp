@@ -13,7 +13,7 @@
 
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "waybill/detail/threads.hpp"
+#include "core/internal/threads.hpp"
 
 namespace waybill::sqlite {
 namespace {

@@ -1,7 +1,7 @@
 // Gives ClockWatch (common/times/clock_watch.hpp) access to the leases and retry times of a SQLite store, so that it
 // can restart them when the clock is set.
 
-#include "common/times/stored_waits.hpp"
+#include "sql/times/stored_waits.hpp"
 #include "sqlite/sqlite_operations.hpp"
 
 namespace waybill::sqlite {

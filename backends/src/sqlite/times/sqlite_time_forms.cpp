@@ -17,7 +17,7 @@
 #include <exception>
 
 #include "common/text_cursor.hpp"
-#include "common/times/time_zone.hpp"
+#include "sql/times/time_zone.hpp"
 #include "sqlite/sqlite_errors.hpp"
 
 namespace waybill::sqlite {

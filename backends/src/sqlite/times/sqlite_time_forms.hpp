@@ -10,7 +10,7 @@
 
 #include <string_view>
 
-#include "common/statements.hpp"
+#include "sql/statements.hpp"
 
 struct sqlite3;
 

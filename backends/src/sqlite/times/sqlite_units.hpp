@@ -5,7 +5,7 @@
 // magnitude alone does not prove that, because a device whose clock is not set writes equally small numbers and really
 // means 1970. The row's other times tell the two cases apart.
 
-#include "common/statements.hpp"
+#include "sql/statements.hpp"
 #include "waybill/event.hpp"
 
 namespace waybill::sqlite {

@@ -1,4 +1,4 @@
-// The rules and messages are those of core/src/event/limits.cpp and core/src/codec/binary_body.cpp.
+// The rules and messages are those of core/src/engine/event/limits.cpp and core/src/engine/codec/binary_body.cpp.
 import { InvalidEventError, ofEvent, refuse } from "./errors";
 import type { EventId, NewEvent, Row } from "./event";
 import { checkJson, type JsonColumn, LONE_SURROGATE, partsOf, RawJson, serialise } from "./json";

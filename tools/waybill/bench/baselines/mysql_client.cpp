@@ -4,7 +4,7 @@
 
 #include <stdexcept>
 
-#include "waybill/backends/detail/mysql_login.hpp"
+#include "backends/internal/mysql_login.hpp"
 
 namespace waybill::bench {
 

@@ -10,7 +10,7 @@
 #include "interrupt.hpp"
 #include "process.hpp"
 #include "server.hpp"
-#include "waybill/backends/detail/mysql_login.hpp"
+#include "backends/internal/mysql_login.hpp"
 
 namespace waybill::bench {
 namespace {

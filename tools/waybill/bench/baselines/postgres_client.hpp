@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "waybill/backends/detail/postgres_login.hpp"
+#include "backends/internal/postgres_login.hpp"
 
 namespace waybill::bench {
 

@@ -10,7 +10,7 @@
 #include "drain.hpp"
 #include "measures/fixture.hpp"
 #include "measures/measures.hpp"
-#include "waybill/detail/wording.hpp"
+#include "core/internal/wording.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/subscriber.hpp"
 

@@ -32,7 +32,7 @@ struct ZmqPubOptions : ZmqListenOptions {
   /// Another connection to the relay's store, for the replay's own thread.
   std::function<std::unique_ptr<IEventRepository>()> open_store;
   /// Of all that waits for subscribers. Beyond it they get a second to catch up, then those who lag are disconnected.
-  /// 0: queue_budget() of waybill/memory_budget.hpp.
+  /// 0: queue_budget() of core/internal/memory_budget.hpp.
   std::size_t high_water_bytes{0};
 };
 

@@ -1,0 +1,108 @@
+// Tells the subscriptions of a table about claimed, changed and removed events, within the caller's transaction. An
+// event has been "offered" once a relay has checked it against the subscriptions' filters and written its fan-out
+// record, which the tables call a mark.
+
+#include "sql/owed_events.hpp"
+
+#include <unordered_map>
+
+#include "sql/counters.hpp"
+#include "core/internal/hash.hpp"
+
+namespace waybill::backends {
+namespace {
+
+/// Calls `notify` if the table has subscriptions, and ignores missing privileges. A database user with privileges on
+/// the events alone can thus still deliver and purge them. The subscriptions notice that later, in their search through
+/// the whole table.
+template <class Notify>
+void if_subscribed(Statements& statements, const std::string& event_table, Notify notify) {
+  tolerating({ErrorCode::denied}, [&] {
+    if (has_subscriptions(statements, event_table)) notify();
+  });
+}
+
+}  // namespace
+
+bool has_subscriptions(Statements& statements, const std::string& event_table) {
+  const std::string name = note_name(statements, event_table, kSubscriptionsNote);
+  return !statements.note(name).value_or("").empty();
+}
+
+// Each table has a queue of the events that its subscriptions must look at again. It is stored among the subscriptions'
+// queues, under a number that no subscription's id can equal because it is not positive. The number is stored, so this
+// must never change.
+std::int64_t changed_events_queue_number(const std::string& event_table) {
+  return -static_cast<std::int64_t>(detail::fnv1a(event_table, 0) >> 1U);
+}
+
+void insert_queued_deliveries(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids,
+                              Timestamp since) {
+  insert_rows_in_batches(statements, "queue_put", "(?, ?, ?)", ids, [&](Statement& row, std::int64_t id) {
+    row.add(queue).add_id(id).add(since.time_since_epoch().count());
+  });
+}
+
+std::vector<ISubscriptionTables::Mark> read_marks(Table& table, std::span<const std::int64_t> ids) {
+  Statements& statements = table.rows();
+  std::vector<ISubscriptionTables::Mark> marks;
+  for (const IdPart& part : subscription_id_parts(statements, ids)) {
+    Statement& query = statements.get_for(part, statements.text("marks_among")).add(table.traits().name);
+    for (const Query row(part.bind(query)); row->next();) marks.push_back({row->integer(0), std::string(row->text(1))});
+  }
+  return marks;
+}
+
+std::vector<std::int64_t> unoffered_ids(Table& table, std::span<const Event> events) {
+  std::vector<std::int64_t> ids;
+  ids.reserve(events.size());
+  for (const Event& event : events) ids.push_back(event.id);
+  std::unordered_map<std::int64_t, std::string> marks;
+  for (ISubscriptionTables::Mark& mark : read_marks(table, ids)) marks.emplace(mark.event, std::move(mark.takers));
+  ids.clear();
+  for (const Event& event : events)
+    if (const auto mark = marks.find(event.id);
+        mark == marks.end() || !is_offered(mark->second, event, has_fixed_create_time(table)))
+      ids.push_back(event.id);
+  return ids;
+}
+
+std::vector<Event> read_offered_keys(Table& table, std::span<const std::int64_t> ids) {
+  Statements& statements = table.rows();
+  std::vector<Event> events;
+  events.reserve(ids.size());
+  for (const IdPart& part : id_parts(ids))
+    for (const Query row(part.bind(statements.get_for(part, statements.text("offered_keys")))); row->next();) {
+      Event& event = events.emplace_back();
+      event.id = row->integer(0);
+      event.event_no = row->text(1);
+      event.create_time = row->time(2);
+      event.aggregate_id = row->text(3);
+      event.event_type = row->text(4);
+    }
+  return events;
+}
+
+void queue_unoffered_claimed_events(Table& table, std::span<const Event> events) {
+  if (events.empty()) return;
+  const std::string& name = table.traits().name;
+  if_subscribed(table.rows(), name, [&] {
+    insert_queued_deliveries(table.rows(), changed_events_queue_number(name), unoffered_ids(table, events),
+                             Timestamp{});
+  });
+}
+
+void note_changed(Table& table, std::span<const std::int64_t> ids) {
+  if (ids.empty()) return;
+  const std::string& name = table.traits().name;
+  if_subscribed(table.rows(), name,
+                [&] { insert_queued_deliveries(table.rows(), changed_events_queue_number(name), ids, Timestamp{}); });
+}
+
+void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
+  if (ids.empty()) return;
+  const std::string& name = statements.texts().scope;
+  if_subscribed(statements, name, [&] { statements.run_for_ids(statements.text("marks_erase"), ids, name); });
+}
+
+}  // namespace waybill::backends

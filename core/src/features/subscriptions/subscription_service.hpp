@@ -1,0 +1,43 @@
+#pragma once
+// How a service delivers to the subscriptions of a store.
+
+#include <memory>
+#include <vector>
+
+#include "service/store_plan.hpp"
+#include "core/internal/with_subscriptions.hpp"
+
+namespace waybill {
+
+/// Delivers to a store's subscriptions, in parallel with its routes. This base class does nothing, and serves a service
+/// without subscriptions.
+class SubscriptionService {
+ public:
+  virtual ~SubscriptionService() = default;
+
+  /// Keeps the route `subscriptions:` from finishing events unsent only because they are older than the subscriptions
+  /// that want them. Call it before the first claim. Throws StorageError.
+  virtual void take_waiting_events(IEventRepository& /*store*/) {}
+  /// Is called before the routes run.
+  virtual void begin() {}
+  /// Starts delivering if the store has got its first subscription. The routes' workers call it with their own
+  /// connections, so that a store without subscriptions costs no thread and no connection.
+  virtual void start_if_needed(IEventRepository& /*store*/) {}
+  /// Is called when the routes have ended. Drains or stops, adds what was done, and returns how many deliveries died.
+  virtual std::size_t end(RunSummary& /*summary*/, bool /*drain*/) { return 0; }
+  /// Thread-safe.
+  virtual void stop(bool /*now*/) {}
+  /// See SubscriptionRunner::store_error(). Thread-safe.
+  [[nodiscard]] virtual std::string store_error() const { return {}; }
+};
+
+/// Opens the configured subscriptions. The arguments must outlive the result. Throws as RelayRunner::open().
+[[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
+                                                                       std::function<void()> on_error,
+                                                                       std::function<bool()> may_deliver);
+
+/// For a store without routes, returns the route `subscriptions:`, or none if neither the store nor the options have
+/// subscriptions. Throws ConfigError if that route would finish events for which other relays have routes.
+[[nodiscard]] std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan);
+
+}  // namespace waybill

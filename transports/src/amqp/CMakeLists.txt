@@ -1,1 +1,0 @@
-target_sources(waybill_transports PRIVATE amqp_broker.cpp amqp_connection.cpp amqp_consumer.cpp amqp_read_position.cpp)

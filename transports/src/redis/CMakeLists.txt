@@ -1,1 +1,0 @@
-target_sources(waybill_transports PRIVATE redis_broker.cpp redis_connection.cpp redis_primary.cpp redis_durability.cpp)
