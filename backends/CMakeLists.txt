@@ -3,11 +3,11 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(backends)
 waybill_sources(waybill_backends src COLD builtin open)
-waybill_sources(waybill_backends src/common HOT requests COLD option_rules)
+waybill_sources(waybill_backends src/common HOT requests)
 waybill_sources(waybill_backends src/memory HOT memory_inbox memory_repository memory_write_once)
 waybill_sources(waybill_backends src/sql
   HOT consuming counters owed_events positions raw_value scheduled_changes statements
-  COLD queries referenced_rows removal_scope sql_template)
+  COLD option_rules queries referenced_rows removal_scope sql_template)
 waybill_sources(waybill_backends src/sql/claim
   HOT claim_passes holding_events new_event_cursor refused_rows saved_cursor write_once_rows
   COLD repetitions)
@@ -16,9 +16,8 @@ waybill_sources(waybill_backends src/sql/schema
 waybill_sources(waybill_backends src/sql/times HOT time_zone COLD stored_ages zone_question zone_watch)
 waybill_sources(waybill_backends src/repository COLD remote_table)
 waybill_sources(waybill_backends src/features/adopted
-  HOT adopted_key_reuse adopted_keys adopted_show adopted_store adopted_values
-  COLD adopted_copies adopted_copies_init adopted_delivery_key adopted_fields adopted_filters adopted_order
-    adopted_registration adopted_schema adopted_sql adopted_table adopted_views column_times)
+  HOT adopted_key_reuse adopted_store
+  COLD adopted_copies adopted_delivery_key adopted_filters adopted_order adopted_schema adopted_table column_times)
 waybill_sources(waybill_backends src/features/backup
   COLD backups mysql_backup postgres_backup remote_dump sqlite_backup)
 waybill_sources(waybill_backends src/features/health
@@ -29,9 +28,7 @@ waybill_sources(waybill_backends src/features/retention
 waybill_sources(waybill_backends src/features/setup
   COLD driver_zone mysql_survey outbox_table postgres_survey sqlite_survey survey)
 if(WAYBILL_WITH_SUBSCRIPTIONS OR WAYBILL_BUILD_TESTS)  # The contract of stores includes them.
-  waybill_sources(waybill_backends src/features/subscriptions
-    HOT memory_subscriptions subscription_tables
-    COLD unoffered)
+  waybill_sources(waybill_backends src/features/subscriptions HOT memory_subscriptions sql_subscriptions)
 else()
   waybill_sources(waybill_backends src/features/subscriptions COLD left_out)
 endif()
@@ -49,7 +46,7 @@ if(WAYBILL_WITH_SQLITE)
     HOT sqlite_batched_io sqlite_claim sqlite_connection sqlite_delivery sqlite_files sqlite_outbox sqlite_pace
       sqlite_queries sqlite_repository sqlite_statement sqlite_store sqlite_table sqlite_testing sqlite_types
       sqlite_wakeup sqlite_wal sqlite_write_once sqlite_writer
-    COLD sqlite_dialect sqlite_errors sqlite_options sqlite_rules)
+    COLD sqlite_changes sqlite_dialect sqlite_errors sqlite_options sqlite_rules)
   waybill_sources(waybill_backends src/sqlite/recovery
     HOT sqlite_mark
     COLD sqlite_damage sqlite_kept_copies sqlite_losses sqlite_recovery sqlite_wal_damage)
@@ -75,7 +72,7 @@ if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
   waybill_sources(waybill_backends src/sql/remote
     HOT aggregate_locks remote_candidates remote_claim remote_connection remote_delivery remote_list remote_order
       remote_store remote_watch remote_write_once remote_writer
-    COLD remote_clock remote_locks remote_queries remote_rights remote_sessions)
+    COLD remote_changes remote_clock remote_locks remote_queries remote_rights remote_sessions)
 endif()
 
 if(WAYBILL_WITH_MYSQL)
@@ -121,22 +118,21 @@ elseif(WAYBILL_WITH_LOG)
 endif()
 if(WAYBILL_WITH_LOG)
   waybill_sources(waybill_backends src/features/log
-    HOT log_delayed_rows log_position log_reader log_table log_table_row table_read
-    COLD log_members log_options log_scope log_tables position_record row_lookup)
+    HOT log_position log_reader log_table log_table_row table_read
+    COLD log_options log_tables position_record row_lookup)
   set_property(SOURCE src/features/setup/survey.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_LOG=1)
   if(WAYBILL_WITH_MYSQL)
     waybill_sources(waybill_backends src/features/log/mysql
-      HOT binlog_events binlog_parser binlog_position binlog_stream binlog_values mysql_deletes mysql_reader
-      COLD binlog_columns binlog_history binlog_server binlog_statements mysql_log mysql_start stored_programs)
+      HOT binlog_events binlog_parser binlog_position binlog_stream binlog_values mysql_reader
+      COLD binlog_columns binlog_history binlog_server binlog_statements mysql_log stored_programs)
     target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZSTD_INCLUDE_DIR})
     find_package(ZLIB REQUIRED)
     target_link_libraries(waybill_backends PRIVATE ZLIB::ZLIB)
   endif()
   if(WAYBILL_WITH_POSTGRES)
     waybill_sources(waybill_backends src/features/log/postgres
-      HOT logged_relations postgres_read_ahead postgres_reader replication_connection
-      COLD attached_partitions postgres_log postgres_shards postgres_sql postgres_start replication_slot slot_advice
-        wal_history)
+      HOT logged_relations postgres_reader replication_connection
+      COLD attached_partitions postgres_log postgres_sql replication_slot slot_advice wal_history)
   endif()
 endif()
 

@@ -1,8 +1,8 @@
 // What MySQL and MariaDB send to a replica. The input is read as a run of events, each of the size that its header
 // says, and as a value of binary JSON.
 
-#include "fuzz.hpp"
 #include "features/log/mysql/binlog_parser.hpp"
+#include "fuzz.hpp"
 #include "waybill/json.hpp"
 
 namespace waybill::fuzz {

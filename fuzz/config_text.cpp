@@ -9,8 +9,8 @@
 #include "config/arguments.hpp"
 #include "config/config_file.hpp"
 #include "config/guesses.hpp"
-#include "daemon/reload.hpp"
 #include "core/internal/text_file.hpp"
+#include "daemon/reload.hpp"
 
 // Nothing is reloaded here, so no text is kept for a way back.
 std::string waybill::cli::read_settings(const std::string& path, std::string_view what) {

@@ -2,9 +2,9 @@
 
 #include "features/log/postgres/pgoutput.hpp"
 
-#include "fuzz.hpp"
 #include "features/log/log_position.hpp"
 #include "features/log/log_times.hpp"
+#include "fuzz.hpp"
 
 namespace waybill::fuzz {
 

@@ -1,7 +1,7 @@
 // What a RocketMQ server sends: the input is read as frames, as a route and as the body of a pull.
 
-#include "fuzz.hpp"
 #include "brokers/rocketmq/rocketmq_wire.hpp"
+#include "fuzz.hpp"
 
 namespace waybill::fuzz {
 

@@ -8,13 +8,13 @@ waybill_sources(waybill_transports src/local HOT exec_transport handler_transpor
 waybill_sources(waybill_transports src/brokers
   HOT binding broker_consumer broker_transport catalog message_mapping message_template name_template
     partition_position
-  COLD durability settings)
+  COLD settings)
 waybill_sources(waybill_transports src/features/confined COLD allowed_destinations confined ip_address)
-waybill_sources(waybill_transports src/features/setup COLD survey)
+waybill_sources(waybill_transports src/features/setup COLD durability survey)
 target_include_directories(waybill_transports PRIVATE src)
 target_link_libraries(waybill_transports PUBLIC waybill::core)
 if(WAYBILL_WITH_SUBSCRIPTIONS)
-  waybill_sources(waybill_transports src/features/subscriptions)
+  waybill_sources(waybill_transports src/features/subscriptions COLD destinations subscription_manager)
 else()
   waybill_sources(waybill_transports src/features/subscriptions COLD left_out)
 endif()
@@ -53,7 +53,7 @@ function(waybill_broker name)
     waybill_sources(waybill_transports src/brokers/${scheme} HOT ${ARG_HOT} COLD ${ARG_COLD})
     target_link_libraries(waybill_transports PRIVATE nlohmann_json::nlohmann_json)
     target_include_directories(waybill_transports SYSTEM PRIVATE ${WAYBILL_${name}_INCLUDE_DIR})
-    set_property(SOURCE src/brokers/durability.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
+    set_property(SOURCE src/features/setup/durability.cpp APPEND PROPERTY COMPILE_DEFINITIONS WAYBILL_WITH_${name}=1)
   endif()
 endfunction()
 

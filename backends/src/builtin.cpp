@@ -4,10 +4,10 @@
 #include <map>
 #include <mutex>
 
-#include "sql/shared_options.hpp"
 #include "components.hpp"
-#include "memory/memory_repository.hpp"
 #include "core/internal/notes.hpp"
+#include "memory/memory_repository.hpp"
+#include "sql/shared_options.hpp"
 
 namespace waybill {
 namespace {

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "waybill/backends/builtin.hpp"
 #include "core/internal/store_url.hpp"
+#include "waybill/backends/builtin.hpp"
 
 namespace waybill {
 namespace {

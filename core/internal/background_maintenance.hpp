@@ -8,7 +8,8 @@
 
 #include "core/internal/periodic_task.hpp"
 #include "core/internal/removal_rules.hpp"
-#include "waybill/relay_service.hpp"
+#include "waybill/janitor.hpp"
+#include "waybill/store.hpp"
 
 namespace waybill {
 
@@ -17,7 +18,6 @@ class SideConnection;
 /// Throws ConfigError when the ages contradict each other, or when the store's table does not allow them. It connects
 /// only when an age is set, and ignores a store that is away.
 void check_retention(const Retention& retention, const Store& store);
-void check_retention(const Retention& retention, IEventRepository& store);
 
 /// Runs a Janitor on a thread of its own, because its searches may take longer than a lease. It follows the store's
 /// rules as they change.

@@ -4,8 +4,8 @@
 #include <unordered_map>
 #include <utility>
 
-#include "waybill/detail/byte_budget.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"
 

@@ -79,8 +79,8 @@ inline constexpr Note<std::string> kPartitions{"partitions "};
 /// + `SENT.ID COUNT`. Ids and fingerprints (engine/write_once/delivery_record.cpp), which relays up to 0.6.0 have left.
 /// Lost: those events are delivered again.
 inline constexpr std::string_view kDelivered = "delivered ";
-/// The head of the subscriptions (features/subscriptions/records.cpp), whose row is also their lock. Lost: the store seems to
-/// have none.
+/// The head of the subscriptions (features/subscriptions/records.cpp), whose row is also their lock. Lost: the store
+/// seems to have none.
 inline constexpr Note<std::string> kSubscriptions{kSubscriptionsNote};
 /// JSON (StoreRules::to_note()), by `init` and `rules`. Lost: each process goes by its own flags.
 inline constexpr Note<StoreRules> kRules{"rules", StoreRules::from_note,

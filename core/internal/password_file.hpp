@@ -6,8 +6,8 @@
 #include <string>
 
 #include "core/internal/secret_command.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::detail {
 

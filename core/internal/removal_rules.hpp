@@ -5,7 +5,6 @@
 #include <span>
 #include <string>
 
-#include "waybill/janitor.hpp"
 #include "waybill/rules.hpp"
 
 namespace waybill {
@@ -18,5 +17,10 @@ namespace waybill {
 /// Returns the retention of a process on a store with these rules. For `named`, see ServiceOptions::named.
 [[nodiscard]] Retention retention_by(const StoreRules& rules, Retention own, std::span<const std::string> named,
                                      const LogSink& log);
+
+/// Throws ConfigError when the ages contradict each other.
+void require_consistent(const Retention& retention);
+/// Does the same, and also when the store's table does not allow them.
+void check_retention(const Retention& retention, IEventRepository& store);
 
 }  // namespace waybill

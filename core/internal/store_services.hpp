@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 
+#include "core/internal/saved_routes.hpp"
 #include "core/internal/write_once_table.hpp"
 #include "waybill/event_repository.hpp"
 

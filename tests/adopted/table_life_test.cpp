@@ -1,10 +1,10 @@
 // What an existing table does and has done to it while it is served.
 
 #include "adopted/tables.hpp"
+#include "core/internal/store_services.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/backends/open.hpp"
 #include "waybill/backlog_age.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
 

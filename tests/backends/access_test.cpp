@@ -5,8 +5,8 @@
 
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
-#include "support/skip.hpp"
 #include "core/internal/store_services.hpp"
+#include "support/skip.hpp"
 
 namespace waybill::test {
 namespace {

@@ -4,11 +4,11 @@
 
 #include "backends/fault_vfs.hpp"
 #include "backends/sqlite_fixture.hpp"
-#include "support/subscribers.hpp"
-#include "support/text.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/store_services.hpp"
+#include "support/subscribers.hpp"
+#include "support/text.hpp"
 
 namespace waybill::test::large_table {
 namespace {

@@ -3,8 +3,8 @@
 #include <map>
 
 #include "backends/sqlite_fixture.hpp"
-#include "waybill/backends/memory.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "waybill/backends/memory.hpp"
 
 namespace waybill::test {
 namespace {

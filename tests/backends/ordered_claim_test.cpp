@@ -6,9 +6,9 @@
 #include <iostream>
 
 #include "backends/ordered_world.hpp"
-#include "support/seed.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "support/seed.hpp"
 
 namespace waybill::test {
 namespace {

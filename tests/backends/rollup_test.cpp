@@ -4,8 +4,8 @@
 
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
-#include "support/sql_texts.hpp"
 #include "core/internal/store_services.hpp"
+#include "support/sql_texts.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::test {

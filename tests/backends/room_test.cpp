@@ -9,11 +9,11 @@
 #include "backends/mounts.hpp"
 #include "backends/sqlite_fixture.hpp"
 #include "backends/without_dbstat.hpp"
+#include "core/internal/store_services.hpp"
 #include "support/patience.hpp"
 #include "support/rounds.hpp"
 #include "support/seed.hpp"
 #include "support/skip.hpp"
-#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

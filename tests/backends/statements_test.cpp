@@ -5,10 +5,10 @@
 #include "backends/sqlite_fixture.hpp"
 #include "backends/statement_trace.hpp"
 #include "contract/shop_table.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "support/sql_texts.hpp"
 #include "support/store_tour.hpp"
 #include "support/subscribers.hpp"
-#include "core/internal/write_once_table.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_sqlite.hpp"
 

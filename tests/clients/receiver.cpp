@@ -6,9 +6,9 @@
 
 #include <iostream>
 
+#include "core/internal/text_file.hpp"
 #include "transports/http_server.hpp"
 #include "waybill/backends/sqlite.hpp"
-#include "core/internal/text_file.hpp"
 #include "waybill/transports/receive.hpp"
 
 using waybill::test::http_reply;

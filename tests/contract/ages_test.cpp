@@ -4,8 +4,8 @@
 #include <random>
 
 #include "contract/contract_fixture.hpp"
-#include "support/seed.hpp"
 #include "core/internal/store_services.hpp"
+#include "support/seed.hpp"
 
 namespace waybill::test {
 namespace {

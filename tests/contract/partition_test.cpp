@@ -5,8 +5,8 @@
 #include <set>
 
 #include "contract/contract_fixture.hpp"
-#include "support/property.hpp"
 #include "core/internal/partition_lease.hpp"
+#include "support/property.hpp"
 
 namespace waybill::test {
 namespace {

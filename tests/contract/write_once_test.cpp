@@ -8,10 +8,10 @@
 #include <set>
 
 #include "contract/subscription_fixture.hpp"
-#include "support/delivery_records.hpp"
-#include "support/property.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "support/delivery_records.hpp"
+#include "support/property.hpp"
 
 namespace waybill::test {
 namespace {

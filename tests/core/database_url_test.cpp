@@ -1,7 +1,7 @@
 // The addresses of databases as drivers and ORMs write them.
 
-#include "support/catch.hpp"
 #include "core/internal/store_url.hpp"
+#include "support/catch.hpp"
 #include "waybill/error.hpp"
 #include "waybill/url.hpp"
 

@@ -5,10 +5,10 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "core/internal/redaction.hpp"
 #include "support/generators.hpp"
 #include "support/property.hpp"
 #include "waybill/limits.hpp"
-#include "core/internal/redaction.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::test {

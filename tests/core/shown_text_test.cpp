@@ -1,11 +1,11 @@
 // Text for people hides and quotes what it must, and nothing more.
 
+#include "core/internal/quoting.hpp"
+#include "core/internal/redaction.hpp"
 #include "support/catch.hpp"
 #include "support/text.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/error.hpp"
-#include "core/internal/quoting.hpp"
-#include "core/internal/redaction.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::test {

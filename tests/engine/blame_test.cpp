@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <numeric>
 
+#include "core/internal/wait.hpp"
 #include "engine/gate_driver.hpp"
 #include "engine/subscription_fixture.hpp"
-#include "core/internal/wait.hpp"
 
 namespace waybill::test {
 namespace {

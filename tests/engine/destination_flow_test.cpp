@@ -1,7 +1,7 @@
 // What a destination with several endpoints makes of its outcomes, at the edges that relays seldom reach.
 
-#include "engine/gate_driver.hpp"
 #include "engine/flow/outage_note.hpp"
+#include "engine/gate_driver.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
 

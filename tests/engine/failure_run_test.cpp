@@ -1,8 +1,8 @@
 // How relays share a destination's run of failures through the store, and when they end it without a delivery.
 
 #include "engine/engine_fixture.hpp"
-#include "engine/gate_driver.hpp"
 #include "engine/flow/outage_note.hpp"
+#include "engine/gate_driver.hpp"
 
 namespace waybill::test {
 namespace {

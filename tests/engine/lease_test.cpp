@@ -4,10 +4,10 @@
 
 #include <bit>
 
-#include "engine/gate_driver.hpp"
-#include "engine/write_once_fixture.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/partition_lease.hpp"
+#include "engine/gate_driver.hpp"
+#include "engine/write_once_fixture.hpp"
 
 namespace waybill::test {
 namespace {

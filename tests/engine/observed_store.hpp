@@ -7,9 +7,9 @@
 #include <set>
 #include <string>
 
+#include "core/internal/store_services.hpp"
 #include "support/forwarding_services.hpp"
 #include "support/forwarding_tables.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

@@ -2,10 +2,10 @@
 
 #include <atomic>
 
+#include "core/internal/partition_lease.hpp"
 #include "engine/gate_driver.hpp"
 #include "engine/runner_fixture.hpp"
 #include "waybill/forwarding_repository.hpp"
-#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,10 +1,10 @@
 // What a relay, an appender and a lease on partitions ask of their store, and what they leave out.
 
+#include "core/internal/partition_lease.hpp"
 #include "engine/engine_fixture.hpp"
 #include "engine/observed_store.hpp"
 #include "waybill/appender.hpp"
 #include "waybill/outage.hpp"
-#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

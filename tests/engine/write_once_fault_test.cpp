@@ -1,8 +1,8 @@
 // Write-once delivery on a store that fails in the middle of a call, and the delivery records that relays of 0.6.0
 // have left.
 
-#include "engine/write_once_fixture.hpp"
 #include "core/internal/store_services.hpp"
+#include "engine/write_once_fixture.hpp"
 
 namespace waybill::test {
 namespace {

@@ -6,11 +6,11 @@
 #include <map>
 #include <set>
 
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "engine/engine_fixture.hpp"
 #include "support/delivery_records.hpp"
 #include "support/forwarding_services.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/write_once_table.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/write_once.hpp"
 

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "engine/observed_store.hpp"
-#include "models/trial.hpp"
 #include "features/subscriptions/queue.hpp"
+#include "models/trial.hpp"
 #include "waybill/detail/byte_budget.hpp"
 
 namespace waybill::test {

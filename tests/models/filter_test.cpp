@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <map>
 
-#include "models/trial.hpp"
-#include "features/subscriptions/transaction.hpp"
 #include "core/internal/unreadable_type.hpp"
+#include "features/subscriptions/transaction.hpp"
+#include "models/trial.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::test {

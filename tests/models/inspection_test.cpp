@@ -2,8 +2,8 @@
 
 #include "features/subscriptions/inspection.hpp"
 
-#include "models/observed.hpp"
 #include "core/internal/owed_events.hpp"
+#include "models/observed.hpp"
 
 namespace waybill::test {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <set>
 
+#include "features/subscriptions/scans.hpp"
 #include "models/sqlite_files.hpp"
 #include "models/trial.hpp"
-#include "features/subscriptions/scans.hpp"
 #include "support/subscribers.hpp"
 
 namespace waybill::test {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <set>
 
+#include "core/internal/store_services.hpp"
 #include "models/trial.hpp"
 #include "waybill/detail/byte_budget.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <map>
 
-#include "models/trial.hpp"
 #include "features/subscriptions/fan_out_record.hpp"
+#include "models/trial.hpp"
 
 namespace waybill::test {
 namespace {

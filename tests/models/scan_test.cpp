@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "models/trial.hpp"
 #include "features/subscriptions/pacing.hpp"
+#include "models/trial.hpp"
 #include "support/subscribers.hpp"
 
 namespace waybill::test {

@@ -9,10 +9,10 @@
 #include <map>
 #include <set>
 
+#include "core/internal/owed_events.hpp"
 #include "models/sqlite_files.hpp"
 #include "models/trial.hpp"
 #include "support/subscribers.hpp"
-#include "core/internal/owed_events.hpp"
 
 namespace waybill::test {
 namespace {

@@ -3,8 +3,8 @@
 #include <atomic>
 #include <thread>
 
-#include "mysql/mysql_fixture.hpp"
 #include "core/internal/store_services.hpp"
+#include "mysql/mysql_fixture.hpp"
 #include "waybill/relay_runner.hpp"
 
 namespace waybill::test {

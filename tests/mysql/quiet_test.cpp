@@ -1,8 +1,8 @@
 // What a relay with little to do asks of the server, and that it overlooks nothing for asking less.
 
+#include "core/internal/write_once_table.hpp"
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/statement_trace.hpp"
-#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

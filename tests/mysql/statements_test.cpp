@@ -1,6 +1,7 @@
 // Each SQL text of the build is sent by the store.
 
 #include "contract/shop_table.hpp"
+#include "core/internal/store_services.hpp"
 #include "mysql/blocked_init.hpp"
 #include "mysql/mysql_fixture.hpp"
 #include "mysql/proxy.hpp"
@@ -11,7 +12,6 @@
 #include "support/temp_dir.hpp"
 #include "waybill/backends/backup.hpp"
 #include "waybill/backends/mysql_outbox.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill_sql_mysql.hpp"
 

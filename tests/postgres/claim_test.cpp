@@ -2,12 +2,12 @@
 
 #include <future>
 
+#include "core/internal/store_services.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "support/catch.hpp"
 #include "support/patience.hpp"
 #include "support/postgres_server.hpp"
 #include "support/store_calls.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/write_once_table.hpp"
 
 namespace waybill::test {
 namespace {

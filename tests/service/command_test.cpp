@@ -1,5 +1,6 @@
 // Pausing, resuming and probing destinations, and how relays obey.
 
+#include "core/internal/saved_routes.hpp"
 #include "service/service_fixture.hpp"
 #include "waybill/admin.hpp"
 

@@ -1,12 +1,13 @@
 // Why an event or a destination waits, and what is to be done about it.
 
+#include "core/internal/partition_lease.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "service/service_fixture.hpp"
 #include "support/forwarding_services.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
-#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

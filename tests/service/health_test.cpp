@@ -2,9 +2,10 @@
 
 #include "waybill/health.hpp"
 
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
-#include "core/internal/source_notes.hpp"
 #include "waybill/verdict.hpp"
 
 namespace waybill::test {

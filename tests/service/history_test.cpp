@@ -1,7 +1,8 @@
 // What relays record about their routes: the present state, and the history.
 
-#include "service/watched_store.hpp"
 #include "core/internal/route_history.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "service/watched_store.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::test {

@@ -1,9 +1,10 @@
 // Whose a lease is, when its holder seems to be gone, and how all that holds events up is counted and worded.
 
+#include "core/internal/partition_lease.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/health.hpp"
-#include "core/internal/partition_lease.hpp"
 
 namespace waybill::test {
 namespace {

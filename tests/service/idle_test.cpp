@@ -1,8 +1,8 @@
 // Which services slow down while nothing comes, and that they then stay prompt.
 
+#include "core/internal/store_services.hpp"
 #include "service/service_fixture.hpp"
 #include "waybill/admin.hpp"
-#include "core/internal/store_services.hpp"
 
 namespace waybill::test {
 namespace {

@@ -1,8 +1,8 @@
 // How far one pass of maintenance goes, and what the next one takes over from it.
 
+#include "core/internal/background_maintenance.hpp"
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
-#include "core/internal/background_maintenance.hpp"
 
 namespace waybill::test {
 

@@ -1,6 +1,6 @@
 // Who is at work on a store, and which relays conflict.
 
-#include "waybill/relay_list.hpp"
+#include "core/internal/relay_list.hpp"
 
 #include <fstream>
 

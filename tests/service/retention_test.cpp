@@ -2,10 +2,10 @@
 
 #include <filesystem>
 
-#include "service/service_fixture.hpp"
-#include "support/subscribers.hpp"
 #include "core/internal/background_maintenance.hpp"
 #include "core/internal/notes.hpp"
+#include "service/service_fixture.hpp"
+#include "support/subscribers.hpp"
 #include "waybill/janitor.hpp"
 #include "waybill/writer_findings.hpp"
 

@@ -4,9 +4,10 @@
 
 #include <rapidcheck.h>
 
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "service/service_fixture.hpp"
 #include "waybill/admin.hpp"
-#include "waybill/relay_list.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::test {

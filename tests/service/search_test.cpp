@@ -1,11 +1,11 @@
 // Finding events and deliveries.
 
+#include "core/internal/store_services.hpp"
 #include "service/watched_store.hpp"
 #include "support/subscribers.hpp"
 #include "support/text.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/backlog_age.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/published.hpp"
 
 namespace waybill::test {

@@ -2,8 +2,8 @@
 
 #include "waybill/source_state.hpp"
 
-#include "service/service_fixture.hpp"
 #include "core/internal/source_notes.hpp"
+#include "service/service_fixture.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::test {

@@ -3,12 +3,12 @@
 #include <map>
 #include <thread>
 
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/transport_store.hpp"
 #include "service/service_fixture.hpp"
 #include "support/temp_dir.hpp"
 #include "waybill/admin.hpp"
-#include "waybill/relay_list.hpp"
-#include "waybill/route_state.hpp"
-#include "core/internal/transport_store.hpp"
 #include "waybill/health.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/relay_runner.hpp"

@@ -2,9 +2,9 @@
 
 #include <thread>
 
-#include "service/service_fixture.hpp"
 #include "core/internal/periodic_task.hpp"
-#include "waybill/route_state.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "service/service_fixture.hpp"
 
 namespace waybill::test {
 

@@ -5,13 +5,13 @@
 
 #include <thread>
 
+#include "core/internal/partition_lease.hpp"
+#include "core/internal/relay_list.hpp"
 #include "service/service_fixture.hpp"
 #include "support/delivery_records.hpp"
 #include "support/temp_dir.hpp"
-#include "waybill/relay_list.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
-#include "core/internal/partition_lease.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill::test {

@@ -4,11 +4,11 @@
 
 #include <fstream>
 
+#include "core/internal/source_notes.hpp"
+#include "core/internal/text_file.hpp"
+#include "core/internal/wording.hpp"
 #include "service/watched_store.hpp"
 #include "support/temp_dir.hpp"
-#include "core/internal/source_notes.hpp"
-#include "core/internal/wording.hpp"
-#include "core/internal/text_file.hpp"
 
 namespace waybill::test {
 namespace {

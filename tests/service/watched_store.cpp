@@ -2,9 +2,9 @@
 
 #include <atomic>
 
+#include "core/internal/saved_routes.hpp"
 #include "support/forwarding_services.hpp"
 #include "support/subscribers.hpp"
-#include "waybill/route_state.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test {

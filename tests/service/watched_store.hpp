@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/store_services.hpp"
 #include "support/catch.hpp"
 #include "support/manual_clock.hpp"
 #include "support/store_calls.hpp"
 #include "waybill/backends/memory.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/error.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/store.hpp"

@@ -6,7 +6,7 @@ find_package(CLI11 REQUIRED)
 find_package(SQLiteCpp REQUIRED)
 
 add_library(waybill_simulation STATIC)
-waybill_sources_in(waybill_simulation . deliveries delivery_audit destination director faulty_store flow_judge
+waybill_sources(waybill_simulation . HOT deliveries delivery_audit destination director faulty_store flow_judge
   known_failures receiver relay_process scenario simulation store_audit stores traffic transports upkeep_audit
   window_judge workload world write_once_audit)
 waybill_target(waybill_simulation)

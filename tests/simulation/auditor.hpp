@@ -10,9 +10,9 @@
 #include <tuple>
 #include <utility>
 
+#include "core/internal/write_once_table.hpp"
 #include "simulation/accounts.hpp"
 #include "simulation/scenario.hpp"
-#include "core/internal/write_once_table.hpp"
 #include "waybill/scheduled_change.hpp"
 #include "waybill/transport.hpp"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <thread>
 
+#include "core/internal/notes.hpp"
 #include "simulation/demand.hpp"
 #include "simulation/destination.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::simulation {
 namespace {

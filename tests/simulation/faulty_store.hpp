@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/store_services.hpp"
 #include "simulation/hooked_tables.hpp"
 #include "simulation/world.hpp"
 #include "support/forwarding_services.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/scheduled_change.hpp"
 

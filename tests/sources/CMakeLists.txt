@@ -29,7 +29,7 @@ target_include_directories(waybill_sources_tests PRIVATE "${PROJECT_SOURCE_DIR}/
 # take as long again to compile.
 if(WAYBILL_WITH_LOG AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES)
   target_sources(waybill_sources_tests PRIVATE log_url_test.cpp)
-  waybill_sources_in(waybill_sources_tests log_parsers binlog_parser_test binlog_values_test log_place_test pgoutput_test
+  waybill_sources(waybill_sources_tests log_parsers HOT binlog_parser_test binlog_values_test log_place_test pgoutput_test
     binlog_history_test wal_history_test)
   target_include_directories(waybill_sources_tests PRIVATE "${PROJECT_SOURCE_DIR}/backends/src")
 endif()

@@ -3,8 +3,8 @@
 #include <future>
 #include <thread>
 
-#include "sources/scripted_source.hpp"
 #include "core/internal/source_notes.hpp"
+#include "sources/scripted_source.hpp"
 #include "waybill/transports/store_origin.hpp"
 
 namespace waybill::test {

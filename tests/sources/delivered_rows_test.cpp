@@ -4,9 +4,9 @@
 
 #include <set>
 
+#include "core/internal/long_texts.hpp"
 #include "support/subscribers.hpp"
 #include "waybill/backends/memory.hpp"
-#include "core/internal/long_texts.hpp"
 
 namespace waybill::test {
 namespace {

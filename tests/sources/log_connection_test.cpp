@@ -1,8 +1,8 @@
 // How a source uses its connection to a log, what it says of other readers, and how it follows delayed rows.
 
-#include "sources/scripted_log.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/source_notes.hpp"
+#include "sources/scripted_log.hpp"
 #include "waybill/transports/store_origin.hpp"
 
 namespace waybill::test {

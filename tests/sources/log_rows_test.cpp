@@ -1,7 +1,7 @@
 // What becomes of a log's rows that can't be sent as they are, or whose numbers are taken.
 
-#include "sources/scripted_log.hpp"
 #include "core/internal/unreadable_type.hpp"
+#include "sources/scripted_log.hpp"
 
 namespace waybill::test {
 namespace {

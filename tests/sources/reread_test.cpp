@@ -1,8 +1,8 @@
 // How an unreadable message is kept, and how it is read again.
 
+#include "core/internal/store_services.hpp"
 #include "sources/scripted_source.hpp"
 #include "waybill/binary_body.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/new_event.hpp"
 
 namespace waybill::test {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <thread>
 
+#include "core/internal/source_notes.hpp"
 #include "support/forwarding_services.hpp"
 #include "waybill/backends/open.hpp"
-#include "core/internal/source_notes.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/origin.hpp"
 

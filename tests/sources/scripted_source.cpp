@@ -5,9 +5,9 @@
 #include <stdexcept>
 #include <utility>
 
+#include "core/internal/store_services.hpp"
 #include "support/forwarding_services.hpp"
 #include "waybill/backends/open.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/transports/broker.hpp"
 

@@ -5,11 +5,11 @@
 #include <future>
 #include <thread>
 
+#include "core/internal/store_services.hpp"
 #include "support/catch.hpp"
 #include "support/patience.hpp"
 #include "support/store_calls.hpp"
 #include "support/subscribers.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/scheduled_change.hpp"
 
 namespace waybill::test {

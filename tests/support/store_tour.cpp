@@ -1,9 +1,9 @@
 #include "support/store_tour.hpp"
 
-#include "support/store_calls.hpp"
-#include "support/subscribers.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "support/store_calls.hpp"
+#include "support/subscribers.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/subscription_tables.hpp"
 

@@ -9,11 +9,11 @@
 #include <set>
 #include <thread>
 
+#include "core/internal/redaction.hpp"
 #include "support/catch.hpp"
 #include "support/virtual_time.hpp"
 #include "transports/played_window.hpp"
 #include "waybill/new_event.hpp"
-#include "core/internal/redaction.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::test {

@@ -6,13 +6,14 @@
 #include <mutex>
 #include <stdexcept>
 
+#include "core/internal/periodic_task.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "support/catch.hpp"
 #include "support/in_virtual_time.hpp"
 #include "support/process.hpp"
+#include "waybill/admin.hpp"
 #include "waybill/backends/open.hpp"
-#include "core/internal/periodic_task.hpp"
-#include "waybill/relay_list.hpp"
-#include "core/internal/route_commands.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/health.hpp"
 #include "waybill/new_event.hpp"

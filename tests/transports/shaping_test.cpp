@@ -1,11 +1,11 @@
 #include <nlohmann/json.hpp>
 
+#include "core/internal/quoting.hpp"
 #include "support/catch.hpp"
 #include "support/property.hpp"
 #include "support/temp_dir.hpp"
 #include "transports/http_fixture.hpp"
 #include "transports/played_window.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill/transports/confined.hpp"
 #ifdef WAYBILL_WITH_ZMQ
 #include "transports/zmq_ack_bed.hpp"

@@ -4,9 +4,9 @@
 #include <mutex>
 #include <thread>
 
+#include "core/internal/transport_store.hpp"
 #include "support/store_calls.hpp"
 #include "transports/zmq_fixture.hpp"
-#include "core/internal/transport_store.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::test::zmq_follower {

@@ -3,9 +3,9 @@
 #include <atomic>
 #include <filesystem>
 
+#include "transports/internal/trial.hpp"
 #include "transports/zmq_fixture.hpp"
 #include "waybill/transports/curve_keys.hpp"
-#include "transports/internal/trial.hpp"
 
 namespace waybill::test::zmq_options {
 

@@ -42,7 +42,7 @@ if(WAYBILL_WITH_SERVE)
 endif()
 if(WAYBILL_WITH_SUBSCRIPTIONS)
   waybill_sources(waybill_command features/subscriptions
-    COLD address fields listing manager replay_verb report sample subscriptions_verb)
+    COLD address allowed_destinations fields listing replay_verb report sample subscriptions_verb)
   if(WAYBILL_WITH_SERVE)
     waybill_sources(waybill_command features/subscriptions COLD endpoints)
   endif()

@@ -9,12 +9,12 @@
 
 #include "config/arguments.hpp"
 #include "config/store_list.hpp"
+#include "core/internal/redaction.hpp"
+#include "core/internal/store_url.hpp"
 #include "otlp/tracing.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
-#include "core/internal/store_url.hpp"
 #include "waybill/origin.hpp"
-#include "core/internal/redaction.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "waybill/event.hpp"
 #include "transports/internal/framing.hpp"
+#include "waybill/event.hpp"
 
 namespace waybill::input {
 

@@ -13,11 +13,11 @@
 #ifdef WAYBILL_WITH_SHAPING
 #include "features/shaping/shaping.hpp"
 #endif
+#include "transports/internal/trial.hpp"
 #include "waybill/subscription_tables.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/exec.hpp"
 #include "waybill/transports/stdout.hpp"
-#include "transports/internal/trial.hpp"
 
 namespace waybill {
 namespace {

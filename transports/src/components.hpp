@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "waybill/transports/broker_client.hpp"
 #include "transports/internal/trial.hpp"
+#include "waybill/transports/broker_client.hpp"
 
 namespace waybill::transports {
 

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "components.hpp"
+#include "features/subscriptions/destinations.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {
@@ -21,7 +22,7 @@ Connectors builtin_connectors(const AllowedDestinations& allowed, std::shared_pt
   return connectors;
 }
 
-Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const AllowedDestinations& allowed) {
+Connectors connectors_of(TransportRegistry transports, const AllowedDestinations& allowed) {
   const auto shared = std::make_shared<const TransportRegistry>(std::move(transports));
   Connectors connectors;
   connectors.open_route = [shared](const std::string& url, const OpenContext& context) {
@@ -35,23 +36,8 @@ Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const Al
     shared->check_address(url, event);
   };
   connectors.timeout_of = timeout_of;
-#ifdef WAYBILL_WITH_SUBSCRIPTIONS
-  connectors.open_subscription = [shared, allowed](const Subscription& one, Timestamp now, const OpenContext& context) {
-    return open_subscription(*shared, one, now, allowed, context);
-  };
-  connectors.expects_subscriptions = !allowed.empty();
-#endif
+  transports::connect_subscriptions(connectors, shared, allowed);
   return connectors;
-}
-
-std::unique_ptr<ITransport> open_subscription(const TransportRegistry& transports, const Subscription& subscription,
-                                              Timestamp now, const AllowedDestinations& allowed, OpenContext context) {
-  context.sign_secrets = subscription.secrets(now);
-  // Given the store, a ZeroMQ publisher would replay the events that routes have delivered, which are not this
-  // subscription's. Other transports use the store only to read its origin.
-  if (subscription.to.starts_with("zmq+")) context.open_store = nullptr;
-  return subscription.configured ? transports.open(subscription.to, context)
-                                 : open_confined(transports, subscription.to, allowed, std::move(context));
 }
 
 Duration timeout_of(std::string_view url) {

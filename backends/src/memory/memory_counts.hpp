@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "memory_database.hpp"
 #include "core/internal/store_services.hpp"
+#include "memory_database.hpp"
 #include "waybill/store_logic.hpp"
 
 namespace waybill::in_memory {

@@ -12,12 +12,12 @@
 #include <unordered_map>
 #include <utility>
 
+#include "core/internal/ages.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "memory/memory_table.hpp"
 #include "memory_stats.hpp"
 #include "memory_subscription_rows.hpp"
 #include "waybill/backends/memory.hpp"
-#include "core/internal/ages.hpp"
-#include "core/internal/write_once_table.hpp"
 
 namespace waybill {
 

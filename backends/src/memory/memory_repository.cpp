@@ -6,18 +6,19 @@
 #include <functional>
 
 #include "common/requests.hpp"
+#include "core/internal/claim_selection.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/rule_values.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/text.hpp"
+#include "features/subscriptions/memory_subscriptions.hpp"
 #include "memory_append.hpp"
 #include "memory_counts.hpp"
 #include "memory_database.hpp"
 #include "memory_filter.hpp"
-#include "features/subscriptions/memory_subscriptions.hpp"
 #include "memory_waits.hpp"
 #include "memory_write_once.hpp"
 #include "waybill/detail/byte_budget.hpp"
-#include "core/internal/claim_selection.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/rule_values.hpp"
-#include "core/internal/text.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill {
@@ -78,9 +79,7 @@ class MemoryRepository final : public IEventRepository, public detail::StoreServ
   std::optional<Timestamp> oldest_archived() override;
   detail::StoreServices& services() override { return *this; }
   RollupResult rollup(std::size_t limit) override;
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   ISubscriptionTables* subscription_tables() override { return subscription_tables_.get(); }
-#endif
   IWriteOnceTable* write_once_table() override { return write_once_table_.get(); }
 
  private:
@@ -97,9 +96,7 @@ class MemoryRepository final : public IEventRepository, public detail::StoreServ
   std::uint64_t seen_{0};  ///< the database's `changes` as of the last claim
   bool woken_{false};      ///< guarded by the database's mutex
   std::unique_ptr<IWriteOnceTable> write_once_table_{write_once_table_of(*db_, seen_, wrong_times_)};
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   std::unique_ptr<ISubscriptionTables> subscription_tables_{subscription_tables_of(*db_, woken_)};
-#endif
 };
 
 std::vector<AppendResult> MemoryRepository::add(std::span<const NewEvent> events, bool may_drop) {
@@ -414,10 +411,8 @@ std::size_t MemoryRepository::remove(const PurgeRequest& request) {
   const std::size_t count = purge_rows(request);
   if (count == request.limit) return count;
   std::erase_if(db_->attempts, [&](const auto& attempt) { return attempt.second.time < before; });
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   lock.unlock();
   Subscriptions(*this).forget_history(before);
-#endif
   return count;
 }
 

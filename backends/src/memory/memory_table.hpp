@@ -10,11 +10,11 @@
 #include <unordered_map>
 #include <utility>
 
+#include "core/internal/wait.hpp"
 #include "memory/id_set.hpp"
 #include "memory/memory_drop_order.hpp"
 #include "waybill/detail/byte_budget.hpp"
 #include "waybill/lifecycle.hpp"
-#include "core/internal/wait.hpp"
 
 namespace waybill {
 

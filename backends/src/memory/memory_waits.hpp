@@ -2,9 +2,9 @@
 // Gives ClockWatch (core/internal/clock_watch.hpp) access to the leases and retry times of an in-memory database, so
 // that it can restart them when the clock is set.
 
-#include "memory_database.hpp"
 #include "core/internal/clock_watch.hpp"
 #include "core/internal/store_requests.hpp"
+#include "memory_database.hpp"
 
 namespace waybill {
 

@@ -3,9 +3,9 @@
 
 #include "mysql/mysql_application_table.hpp"
 
-#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
 #include "mysql/mysql_shape.hpp"
+#include "sql/schema/table_maker.hpp"
 
 namespace waybill::mysql {
 namespace {

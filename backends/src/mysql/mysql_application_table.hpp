@@ -3,8 +3,8 @@
 // table, which may lack Waybill's indexes and may store times in whole seconds. Instead, the SQL is rewritten to suit
 // it when a statement is prepared.
 
-#include "sql/schema/table_shape.hpp"
 #include "mysql/mysql_statement.hpp"
+#include "sql/schema/table_shape.hpp"
 
 namespace waybill::mysql {
 

@@ -4,10 +4,10 @@
 #include <cstdio>
 #include <tuple>
 
-#include "sql/schema/drift.hpp"
+#include "backends/internal/mysql_login.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "backends/internal/mysql_login.hpp"
+#include "sql/schema/drift.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

@@ -10,8 +10,8 @@
 #include "mysql/mysql_dialect.hpp"
 
 #include "features/adopted/adopted_columns.hpp"
-#include "sql/raw_value.hpp"
 #include "features/adopted/column_times.hpp"
+#include "sql/raw_value.hpp"
 #include "sql/times/time_patterns.hpp"
 
 namespace waybill::mysql {

@@ -1,8 +1,8 @@
 #pragma once
 // A lock for `waybill init` that holds across all nodes of a Galera cluster.
 
-#include "mysql/mysql_connection.hpp"
 #include "core/internal/periodic_task.hpp"
+#include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {
 

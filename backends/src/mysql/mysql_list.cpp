@@ -4,10 +4,10 @@
 #include <array>
 #include <limits>
 
-#include "sql/page_rows.hpp"
 #include "common/requests.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_store.hpp"
+#include "sql/page_rows.hpp"
 #include "sql/remote/remote_list.hpp"
 #include "waybill_sql_mysql.hpp"
 

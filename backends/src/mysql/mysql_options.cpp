@@ -5,10 +5,10 @@
 #include <tuple>
 
 #include "components.hpp"
-#include "sql/remote/remote_options.hpp"
-#include "waybill/backends/mysql.hpp"
 #include "core/internal/password_file.hpp"
 #include "core/internal/text.hpp"
+#include "sql/remote/remote_options.hpp"
+#include "waybill/backends/mysql.hpp"
 
 namespace waybill {
 namespace {

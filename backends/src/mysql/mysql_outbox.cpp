@@ -7,17 +7,17 @@
 #include <limits>
 #include <utility>
 
-#include "sql/inbox_logic.hpp"
 #include "common/requests.hpp"
-#include "sql/schema/schema.hpp"
-#include "sql/scheduled_changes.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/text.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_writer.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "sql/inbox_logic.hpp"
 #include "sql/remote/aggregate_locks.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/text.hpp"
+#include "sql/scheduled_changes.hpp"
+#include "sql/schema/schema.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill {

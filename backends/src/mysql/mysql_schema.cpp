@@ -1,18 +1,18 @@
 #include "mysql/mysql_schema.hpp"
 
-#include "common/option_rules.hpp"
-#include "sql/schema/init_run.hpp"
-#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/text.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_init_lease.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_store.hpp"
 #include "mysql/mysql_times.hpp"
 #include "mysql/mysql_zone.hpp"
+#include "sql/option_rules.hpp"
+#include "sql/schema/init_run.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "waybill/backends/schema_tools.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/text.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sql/table.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "sql/table.hpp"
 
 namespace waybill::mysql {
 

@@ -2,8 +2,8 @@
 // Says which columns and keys (the "shape") Waybill's tables should have in MySQL or MariaDB, and repairs a table
 // that differs, as after an ORM's automatic migration. It also renders the schema scripts for either server.
 
-#include "sql/schema/drift.hpp"
 #include "mysql/mysql_connection.hpp"
+#include "sql/schema/drift.hpp"
 
 namespace waybill::mysql {
 

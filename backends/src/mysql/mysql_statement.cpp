@@ -6,10 +6,10 @@
 #include <chrono>
 #include <utility>
 
-#include "sql/times/time_zone.hpp"
+#include "core/internal/fitted.hpp"
 #include "mysql/mysql_errors.hpp"
 #include "mysql/mysql_shape.hpp"
-#include "core/internal/fitted.hpp"
+#include "sql/times/time_zone.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

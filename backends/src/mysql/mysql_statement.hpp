@@ -1,9 +1,9 @@
 #pragma once
 // Prepared statements over a connection that is ours or the caller's.
 
-#include "sql/statements.hpp"
 #include "mysql/mysql_api.hpp"
 #include "mysql/mysql_dialect.hpp"
+#include "sql/statements.hpp"
 
 namespace waybill::mysql {
 

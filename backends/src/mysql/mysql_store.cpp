@@ -2,9 +2,9 @@
 
 #include "mysql/mysql_store.hpp"
 
-#include "common/option_rules.hpp"
-#include "repository/sql_repository.hpp"
 #include "mysql/mysql_schema.hpp"
+#include "repository/sql_repository.hpp"
+#include "sql/option_rules.hpp"
 
 namespace waybill::mysql {
 

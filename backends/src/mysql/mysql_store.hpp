@@ -1,10 +1,10 @@
 #pragma once
 // The store for MySQL and MariaDB. Most of it is shared with PostgreSQL, in remote/. This file declares the rest.
 
-#include "sql/times/store_times.hpp"
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "sql/remote/remote_operations.hpp"
+#include "sql/times/store_times.hpp"
 
 namespace waybill::mysql {
 

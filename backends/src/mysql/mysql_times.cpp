@@ -10,13 +10,13 @@
 
 #include <map>
 
-#include "sql/schema/first_notes.hpp"
+#include "core/internal/notes.hpp"
 #include "features/adopted/column_times.hpp"
-#include "sql/times/zone_question.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_store.hpp"
 #include "mysql/mysql_zone.hpp"
-#include "core/internal/notes.hpp"
+#include "sql/schema/first_notes.hpp"
+#include "sql/times/zone_question.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

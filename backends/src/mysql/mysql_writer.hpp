@@ -1,8 +1,8 @@
 #pragma once
 // Inserting events into MySQL, which limits the size of a statement and tells only the first id of an INSERT.
 
-#include "sql/table.hpp"
 #include "mysql/mysql_statement.hpp"
+#include "sql/table.hpp"
 
 namespace waybill::mysql {
 

@@ -8,8 +8,8 @@
 
 #include <algorithm>
 
-#include "mysql/mysql_errors.hpp"
 #include "core/internal/notes.hpp"
+#include "mysql/mysql_errors.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

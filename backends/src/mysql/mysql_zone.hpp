@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "sql/times/time_zone.hpp"
 #include "mysql/mysql_statement.hpp"
+#include "sql/times/time_zone.hpp"
 
 namespace waybill::mysql {
 

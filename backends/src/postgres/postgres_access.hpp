@@ -4,8 +4,8 @@
 // Neither failure is an error in PostgreSQL. A wrong search_path finds another store's tables, and row-level security
 // hides rows silently, so that events would stay undelivered.
 
-#include "sql/table.hpp"
 #include "postgres/postgres_statement.hpp"
+#include "sql/table.hpp"
 #include "waybill/backends/postgres.hpp"
 
 namespace waybill::postgres {

@@ -10,9 +10,9 @@
 #include <algorithm>
 #include <unordered_set>
 
-#include "sql/event_row.hpp"
-#include "postgres/postgres_store.hpp"
 #include "core/internal/notes.hpp"
+#include "postgres/postgres_store.hpp"
+#include "sql/event_row.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

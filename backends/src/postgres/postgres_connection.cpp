@@ -11,16 +11,16 @@
 #include <utility>
 
 #include "common/text_lists.hpp"
-#include "sql/times/time_zone.hpp"
+#include "core/internal/child_process.hpp"
+#include "core/internal/lease.hpp"
+#include "core/internal/text.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_login.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_tls.hpp"
 #include "sql/remote/remote_password.hpp"
 #include "sql/remote/remote_writer.hpp"
-#include "core/internal/child_process.hpp"
-#include "core/internal/lease.hpp"
-#include "core/internal/text.hpp"
+#include "sql/times/time_zone.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

@@ -2,8 +2,8 @@
 // One of Waybill's own connections to PostgreSQL: how it is opened, how its session is set up, and how it is notified
 // of commits.
 
-#include "postgres/postgres_floors.hpp"
 #include "backends/internal/postgres_login.hpp"
+#include "postgres/postgres_floors.hpp"
 #include "waybill/backends/postgres.hpp"
 
 namespace waybill::postgres {

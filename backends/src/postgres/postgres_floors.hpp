@@ -7,8 +7,8 @@
 
 #include <set>
 
-#include "postgres/postgres_statement.hpp"
 #include "core/internal/pacer.hpp"
+#include "postgres/postgres_statement.hpp"
 
 namespace waybill::postgres {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <array>
 
-#include "sql/sql_template.hpp"
 #include "common/text_lists.hpp"
 #include "components.hpp"
-#include "sql/remote/remote_options.hpp"
-#include "waybill/backends/postgres.hpp"
 #include "core/internal/password_file.hpp"
+#include "sql/remote/remote_options.hpp"
+#include "sql/sql_template.hpp"
+#include "waybill/backends/postgres.hpp"
 
 namespace waybill {
 namespace {

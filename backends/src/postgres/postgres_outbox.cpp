@@ -3,13 +3,13 @@
 
 #include "waybill/backends/postgres_outbox.hpp"
 
+#include "common/requests.hpp"
+#include "postgres/postgres_connection.hpp"
 #include "sql/inbox_logic.hpp"
 #include "sql/raw_value.hpp"
-#include "common/requests.hpp"
-#include "sql/schema/schema.hpp"
-#include "sql/scheduled_changes.hpp"
-#include "postgres/postgres_connection.hpp"
 #include "sql/remote/aggregate_locks.hpp"
+#include "sql/scheduled_changes.hpp"
+#include "sql/schema/schema.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill {

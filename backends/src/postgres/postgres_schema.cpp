@@ -3,14 +3,14 @@
 
 #include "postgres/postgres_schema.hpp"
 
-#include "features/backup/backups.hpp"
-#include "common/option_rules.hpp"
-#include "sql/schema/init_run.hpp"
-#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
+#include "features/backup/backups.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_store.hpp"
+#include "sql/option_rules.hpp"
+#include "sql/schema/init_run.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill_sql_postgres.hpp"
 

@@ -2,8 +2,8 @@
 // Says which columns and keys (the "shape") Waybill's tables should have in PostgreSQL, and repairs a table that
 // differs, as after an ORM's automatic migration.
 
-#include "sql/schema/drift.hpp"
 #include "postgres/postgres_statement.hpp"
+#include "sql/schema/drift.hpp"
 
 namespace waybill::postgres {
 

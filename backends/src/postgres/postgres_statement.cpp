@@ -12,8 +12,8 @@
 #include <cstdlib>
 #include <utility>
 
-#include "postgres/postgres_binary.hpp"
 #include "core/internal/fitted.hpp"
+#include "postgres/postgres_binary.hpp"
 #include "waybill/limits.hpp"
 #include "waybill_sql_postgres.hpp"
 

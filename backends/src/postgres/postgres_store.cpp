@@ -7,13 +7,13 @@
 #include <array>
 #include <cstdlib>
 
-#include "common/option_rules.hpp"
-#include "repository/sql_repository.hpp"
 #include "features/adopted/column_times.hpp"
-#include "sql/times/zone_question.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
+#include "repository/sql_repository.hpp"
+#include "sql/option_rules.hpp"
 #include "sql/remote/remote_list.hpp"
+#include "sql/times/zone_question.hpp"
 #include "waybill/detail/byte_budget.hpp"
 #include "waybill_sql_postgres.hpp"
 

@@ -2,9 +2,9 @@
 // The store for PostgreSQL. Most of it is shared with MySQL, in remote/. This file declares the rest, including the
 // operations that replace those of sql/remote/remote_operations.hpp.
 
-#include "sql/times/store_times.hpp"
 #include "postgres/postgres_connection.hpp"
 #include "sql/remote/remote_operations.hpp"
+#include "sql/times/store_times.hpp"
 
 namespace waybill::postgres {
 

@@ -4,9 +4,9 @@
 #include "features/adopted/adopted_columns.hpp"
 #include "features/adopted/adopted_store.hpp"
 #include "sql/own_table.hpp"
-#include "sql/schema/drift.hpp"
 #include "sql/remote/remote_locks.hpp"
 #include "sql/remote/remote_operations.hpp"
+#include "sql/schema/drift.hpp"
 
 namespace waybill::remote {
 namespace {

@@ -1,6 +1,17 @@
 #pragma once
-// The repository of every SQL store: it validates each request and calls the dialect's function for it.
+// The repository of every SQL store: it validates each request and calls the dialect's function for it. This folder
+// wires the features to the shared SQL, which includes none of them.
 
+#include "common/requests.hpp"
+#include "core/internal/clock_watch.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/store_services.hpp"
+#include "features/reconcile/erasure.hpp"
+#include "features/reconcile/event_walk.hpp"
+#include "features/retention/block_rollup.hpp"
+#include "features/retention/removable_row_finder.hpp"
+#include "features/retention/rollup.hpp"
+#include "features/subscriptions/sql_subscriptions.hpp"
 #include "sql/claim/refused_rows.hpp"
 #include "sql/claim/repetitions.hpp"
 #include "sql/claim/saved_cursor.hpp"
@@ -10,23 +21,14 @@
 #include "sql/findings.hpp"
 #include "sql/positions.hpp"
 #include "sql/queries.hpp"
-#include "common/requests.hpp"
-#include "features/retention/rollup.hpp"
 #include "sql/schema/first_notes.hpp"
-#include "features/subscriptions/subscription_tables.hpp"
 #include "sql/times/stored_ages.hpp"
 #include "sql/times/time_zone.hpp"
 #include "sql/times/zone_watch.hpp"
-#include "features/retention/block_rollup.hpp"
-#include "features/retention/removable_row_finder.hpp"
-#include "features/reconcile/erasure.hpp"
-#include "features/reconcile/event_walk.hpp"
-#include "core/internal/clock_watch.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/rules.hpp"
+#include "waybill/subscriptions.hpp"
 
 namespace waybill::backends {
 
@@ -233,9 +235,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     const Timestamp before = request.before;
     return remove_old(Removal::purge, before, request.limit, [&](const RemovalScope& scope, std::size_t most) {
       const std::size_t purged = purge_events(store_, scope, before, most, maintenance_priority_);
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-      if (scope.rest && purged < most) purge_history(*this, before);
-#endif
+      if (scope.rest && purged < most) purge_history(before);
       return purged;
     });
   }
@@ -258,9 +258,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   }
 
   detail::StoreServices& services() override { return *this; }
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-  ISubscriptionTables* subscription_tables() override { return &subscription_tables_; }
-#endif
+  ISubscriptionTables* subscription_tables() override { return subscription_tables_.get(); }
   IWriteOnceTable* write_once_table() override { return store_.options().table ? nullptr : &write_once_table_; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
     if (maintenance_priority_ == Priority::background && most == 1 && !age_corrector_.has_pending_corrections())
@@ -393,11 +391,18 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
                : some({}, limit);
   }
 
-  /// Supplies the parts of the subscription tables that depend on the database.
-  class StoreSubscriptionTables final : public SqlSubscriptionTables {
+  void purge_history(Timestamp before) {
+    try {
+      Subscriptions(*this).forget_history(before);
+    } catch (const StorageError&) {
+      // The events are purged, and the caller must learn how many. The next purge forgets the rest of the history.
+    }
+  }
+
+  class StoreSubscriptionDialect final : public SubscriptionDialect {
    public:
-    StoreSubscriptionTables(Store& store, StoreTimeFormat& times, const FormerDefaultAttempts& former)
-        : SqlSubscriptionTables(store), store_(store), times_(times), former_(former) {}
+    StoreSubscriptionDialect(Store& store, StoreTimeFormat& times, const FormerDefaultAttempts& former)
+        : store_(store), times_(times), former_(former) {}
     void create() override { create_subscription_tables(store_); }
     std::optional<Timestamp> now() override { return store_.now_in_transaction(); }
     std::optional<std::int64_t> commits() override { return store_.commits(); }
@@ -463,9 +468,8 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
                              !store_.guarded("time zone", [this] { return times_->is_zone_configured(); })};
   bool may_need_zone_{may_have_local_times_};
   FormerDefaultAttempts former_default_attempts_;
-#ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
-  StoreSubscriptionTables subscription_tables_{store_, *times_, former_default_attempts_};
-#endif
+  StoreSubscriptionDialect subscription_dialect_{store_, *times_, former_default_attempts_};
+  std::unique_ptr<ISubscriptionTables> subscription_tables_{subscription_tables_of(store_, subscription_dialect_)};
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};

@@ -1,7 +1,7 @@
 #pragma once
 // The interface that hides the differences between databases in SQL that is generated at run time. Most of that SQL
-// reads or updates an application's existing table (features/adopted/adopted_table.hpp), whose delivery state Waybill keeps in a
-// "delivery table" of its own.
+// reads or updates an application's existing table (features/adopted/adopted_table.hpp), whose delivery state Waybill
+// keeps in a "delivery table" of its own.
 
 #include <chrono>
 #include <memory>
@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sql/schema/table_facts.hpp"
 #include "core/internal/table_mapping.hpp"
+#include "sql/schema/table_facts.hpp"
 #include "waybill/table_model.hpp"
 
 namespace waybill::backends {

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/wait.hpp"
 #include "sql/schema/schema.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event_repository.hpp"
-#include "core/internal/wait.hpp"
 
 namespace waybill::backends {
 

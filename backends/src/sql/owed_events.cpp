@@ -1,13 +1,11 @@
-// Tells the subscriptions of a table about claimed, changed and removed events, within the caller's transaction. An
-// event has been "offered" once a relay has checked it against the subscriptions' filters and written its fan-out
-// record, which the tables call a mark.
-
 #include "sql/owed_events.hpp"
 
 #include <unordered_map>
 
-#include "sql/counters.hpp"
+#include "common/text_lists.hpp"
 #include "core/internal/hash.hpp"
+#include "sql/counters.hpp"
+#include "sql/referenced_rows.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -20,6 +18,29 @@ void if_subscribed(Statements& statements, const std::string& event_table, Notif
   tolerating({ErrorCode::denied}, [&] {
     if (has_subscriptions(statements, event_table)) notify();
   });
+}
+
+constexpr std::string_view kOutboxIdColumn = "biz_outbox_event.id";
+
+// Returns the condition that no subscription needs the event whose id is the SQL expression `event_id`, or an empty
+// text if the table has no subscriptions. The text `unowed` requires that the event has a mark or is deleted, that it
+// is not queued as changed, and that no subscription is catching up. `unqueued` requires that it has no queued or held
+// delivery.
+//
+// render_sql() can't be used, as `event_id` may hold an adopted table's placeholders. `table` has no quote.
+std::string not_needed_by_subscriptions_sql(Statements& statements, const std::string& table,
+                                            std::string_view event_id) {
+  if (!has_subscriptions(statements, table)) return {};
+  // The statements about a user's table leave out the rows that are marked as deleted.
+  const char* deleted = event_id == kOutboxIdColumn ? "biz_outbox_event.deleted" : "0";
+  const bool has_index = !statements.driver().text("has_queue_index").empty() &&
+                         statements.integer(statements.text("has_queue_index")) != 0;
+  std::string condition(statements.text("unowed"));
+  condition.append(" AND ").append(statements.text(has_index ? "unqueued_by_index" : "unqueued"));
+  return expand_placeholders(condition, {{"event_id", std::string(event_id)},
+                                         {"event_table", "'" + table + "'"},
+                                         {"changed_queue", std::to_string(changed_events_queue_number(table))},
+                                         {"event_deleted", deleted}});
 }
 
 }  // namespace
@@ -103,6 +124,39 @@ void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
   const std::string& name = statements.texts().scope;
   if_subscribed(statements, name, [&] { statements.run_for_ids(statements.text("marks_erase"), ids, name); });
+}
+
+// On a server, the note's row is the lock. In a cluster, the write makes one of two transactions start again.
+void lock_subscriptions(Table& table) { table.rows().add_note(note_name(table, kSubscriptionsNote), ""); }
+
+std::string not_needed_condition(Table& table, std::string_view event_id) {
+  return not_needed_by_subscriptions_sql(table.rows(), table.traits().name, event_id);
+}
+
+std::string not_needed_condition(Statements& statements) {
+  return not_needed_by_subscriptions_sql(statements, statements.texts().scope, kOutboxIdColumn);
+}
+
+std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids) {
+  const std::string condition = ids.empty() ? std::string{} : not_needed_condition(table);
+  if (condition.empty()) return ids;
+  lock_subscriptions(table);
+  std::vector<std::int64_t> free;
+  in_parts(ids, [&](std::span<const std::int64_t> part) {
+    const std::string places = list_of(std::vector<std::string>(part.size(), "?"));
+    const auto query = table.upkeep().prepare(table.upkeep().text("still_unowed"),
+                                              {{"list", places}, {"unowed", " AND " + condition}});
+    for (const std::int64_t id : part) table.add_key(*query, id);
+    for (const std::int64_t id : integers(*query)) free.push_back(id);
+  });
+  return free;
+}
+
+Statement& get_with_unneeded_condition(Statements& statements, std::string_view text, const std::string& condition,
+                                       const char* table) {
+  return statements.get(
+      text, table, {{"unowed", condition.empty() ? "" : " AND " + condition}, {"table", table == nullptr ? "" : table}},
+      form_of(condition));
 }
 
 }  // namespace waybill::backends

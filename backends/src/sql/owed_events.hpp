@@ -1,7 +1,8 @@
 #pragma once
-// Tells the subscriptions of a table about changes to its events. Claims, cancellations and maintenance call these
-// functions within their own transactions. If the table has no subscriptions, each function costs one read of a
-// metadata entry.
+// What every SQL store does for the subscriptions of its table, in every build, since another process may serve them.
+// It tells them of changed events, and removes none that is "owed", that is, which a subscription still needs. Claims,
+// cancellations and maintenance call these functions within their own transactions. If the table has no subscriptions,
+// each function costs one read of a note.
 //
 // An event has been "offered" once a relay has checked it against the subscriptions' filters and written its fan-out
 // record, which the tables call a mark.
@@ -39,6 +40,21 @@ void queue_unoffered_claimed_events(Table& table, std::span<const Event> events)
 void note_changed(Table& table, std::span<const std::int64_t> ids);
 /// Erases the fan-out records of events that leave the table, as their ids may be reused. Pass Table::upkeep().
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids);
+
+/// Returns an SQL condition that is true if no subscription needs the event. It is empty if the table has no
+/// subscriptions.
+[[nodiscard]] std::string not_needed_condition(Table& table, std::string_view event_id = "biz_outbox_event.id");
+/// Returns the same for Table::upkeep(), or for biz_outbox_event on any connection.
+[[nodiscard]] std::string not_needed_condition(Statements& statements);
+/// Keeps others from changing what the table's subscriptions need, until the transaction ends.
+void lock_subscriptions(Table& table);
+/// Checks again which of these events no subscription needs, and returns them. A replay may have queued an event since
+/// it was selected for removal. Call it in the transaction that removes them: it takes the subscriptions' lock, which
+/// keeps replays out until that ends.
+[[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
+/// Like Statements::get(), for a query whose WHERE ends in {unowed}. `table` must be a constant.
+[[nodiscard]] Statement& get_with_unneeded_condition(Statements& statements, std::string_view text,
+                                                     const std::string& condition, const char* table = nullptr);
 
 /// Runs the INSERT `name` for all items. `places` are the placeholders of one row, and `add` binds them. Rows are
 /// inserted in powers of two, so that few statements serve all counts.

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
-#include "sql/event_row.hpp"
 #include "core/internal/notes.hpp"
+#include "sql/event_row.hpp"
 
 namespace waybill::backends {
 

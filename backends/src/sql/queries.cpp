@@ -5,10 +5,10 @@
 
 #include <algorithm>
 
+#include "common/requests.hpp"
 #include "sql/counters.hpp"
 #include "sql/event_row.hpp"
 #include "sql/positions.hpp"
-#include "common/requests.hpp"
 #include "waybill/detail/byte_budget.hpp"
 
 namespace waybill::backends {

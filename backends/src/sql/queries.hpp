@@ -2,8 +2,8 @@
 // The read-only queries that are the same in all SQL stores: finding events by number, reading their attempts, counting
 // them for statistics, and reading delivered events for a replay. Call them within OpenStore::read().
 
-#include "sql/table.hpp"
 #include "core/internal/store_services.hpp"
+#include "sql/table.hpp"
 
 namespace waybill::backends {
 

@@ -10,8 +10,8 @@
 #include <limits>
 
 #include "common/text_lists.hpp"
-#include "waybill/binary_body.hpp"
 #include "core/internal/byte_scan.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 

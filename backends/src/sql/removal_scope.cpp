@@ -5,9 +5,9 @@
 
 #include <cstdlib>
 
-#include "sql/dialect.hpp"
 #include "features/retention/rollup.hpp"
-#include "features/subscriptions/subscription_tables.hpp"
+#include "sql/dialect.hpp"
+#include "sql/owed_events.hpp"
 #include "sql/referenced_rows.hpp"
 
 namespace waybill::backends {

@@ -4,9 +4,9 @@
 
 #include <set>
 
+#include "core/internal/ages.hpp"
 #include "sql/schema/schema.hpp"
 #include "sql/statements.hpp"
-#include "core/internal/ages.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::backends {

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "core/internal/write_once_table.hpp"
 #include "sql/counters.hpp"
 #include "sql/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "sqlite/times/sqlite_units.hpp"
-#include "core/internal/write_once_table.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

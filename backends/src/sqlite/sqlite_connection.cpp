@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
+#include "core/internal/quoting.hpp"
 #include "sql/counters.hpp"
 #include "sql/schema/schema.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/times/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill::sqlite {
 namespace {

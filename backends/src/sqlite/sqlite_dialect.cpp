@@ -8,8 +8,8 @@
 #include "sqlite/sqlite_dialect.hpp"
 
 #include "features/adopted/adopted_columns.hpp"
-#include "sql/raw_value.hpp"
 #include "features/adopted/column_times.hpp"
+#include "sql/raw_value.hpp"
 
 namespace waybill::sqlite {
 namespace {

@@ -2,11 +2,11 @@
 // The operations of the SQLite store. repository/sql_repository.hpp calls them and describes their contract.
 
 #include "common/requests.hpp"
-#include "sql/times/store_times.hpp"
-#include "sql/removal_scope.hpp"
-#include "sqlite/sqlite_store.hpp"
 #include "core/internal/clock_watch.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "sql/removal_scope.hpp"
+#include "sql/times/store_times.hpp"
+#include "sqlite/sqlite_store.hpp"
 #include "waybill/glance.hpp"
 
 namespace waybill::sqlite {

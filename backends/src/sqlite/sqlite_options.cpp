@@ -2,12 +2,12 @@
 
 #include <array>
 
-#include "sql/shared_options.hpp"
 #include "common/text_lists.hpp"
 #include "components.hpp"
+#include "core/internal/text.hpp"
+#include "sql/shared_options.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
 #include "waybill/backends/sqlite.hpp"
-#include "core/internal/text.hpp"
 
 namespace waybill {
 namespace {

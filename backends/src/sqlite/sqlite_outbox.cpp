@@ -5,17 +5,17 @@
 #include <map>
 #include <mutex>
 
-#include "sql/inbox_logic.hpp"
 #include "common/requests.hpp"
-#include "sql/schema/schema.hpp"
+#include "core/internal/notes.hpp"
+#include "sql/inbox_logic.hpp"
 #include "sql/scheduled_changes.hpp"
+#include "sql/schema/schema.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_rules.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "sqlite/times/sqlite_units.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill {

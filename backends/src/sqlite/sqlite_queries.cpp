@@ -2,12 +2,12 @@
 #include <limits>
 #include <list>
 
+#include "common/requests.hpp"
+#include "features/retention/rollup.hpp"
 #include "sql/event_row.hpp"
 #include "sql/glance_row.hpp"
 #include "sql/page_rows.hpp"
 #include "sql/queries.hpp"
-#include "common/requests.hpp"
-#include "features/retention/rollup.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "waybill/detail/byte_budget.hpp"

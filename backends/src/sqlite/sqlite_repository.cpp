@@ -1,6 +1,6 @@
+#include "core/internal/sqlite_in_memory.hpp"
 #include "repository/sql_repository.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "core/internal/sqlite_in_memory.hpp"
 
 namespace waybill {
 

@@ -3,10 +3,10 @@
 
 #include "sqlite/sqlite_rules.hpp"
 
-#include "sqlite/recovery/sqlite_mark.hpp"
-#include "sqlite/sqlite_connection.hpp"
 #include "core/internal/rule_values.hpp"
 #include "core/internal/text.hpp"
+#include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {
 namespace {

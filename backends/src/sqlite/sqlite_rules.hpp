@@ -1,8 +1,8 @@
 #pragma once
 // Converts between SqliteOptions and the rules of a SQLite file, which are the settings that are kept in the store
-// itself (docs/concepts/rules.md). common/option_rules.hpp has the part that all databases share.
+// itself (docs/concepts/rules.md). sql/option_rules.hpp has the part that all databases share.
 
-#include "common/option_rules.hpp"
+#include "sql/option_rules.hpp"
 #include "waybill/backends/sqlite.hpp"
 
 namespace waybill::sqlite {

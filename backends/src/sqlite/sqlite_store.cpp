@@ -13,13 +13,13 @@
 #include <thread>
 #include <utility>
 
+#include "core/internal/notes.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_recovery.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/sqlite_rules.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <new>
 
+#include "core/internal/notes.hpp"
 #include "features/adopted/adopted_store.hpp"
 #include "features/backup/backups.hpp"
 #include "sql/counters.hpp"
@@ -17,7 +18,6 @@
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_writer.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill::sqlite {

@@ -6,14 +6,14 @@
 
 #include "waybill/backends/sqlite_testing.hpp"
 
+#include "core/internal/notes.hpp"
+#include "memory/memory_database.hpp"
 #include "sql/counters.hpp"
 #include "sql/event_row.hpp"
 #include "sql/schema/schema.hpp"
-#include "memory/memory_database.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_statement.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill::testing {

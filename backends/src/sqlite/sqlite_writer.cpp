@@ -6,9 +6,9 @@
 #include <mutex>
 #include <utility>
 
-#include "sql/event_row.hpp"
 #include "common/requests.hpp"
 #include "features/retention/rollup.hpp"
+#include "sql/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "waybill_sql_sqlite.hpp"
 

@@ -13,8 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "waybill/relay_list.hpp"
+#include "waybill/route_options.hpp"
 #include "waybill/route_state.hpp"
+#include "waybill/subscription.hpp"
 
 namespace waybill {
 

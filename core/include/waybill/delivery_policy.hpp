@@ -9,7 +9,6 @@
 
 #include "waybill/gate.hpp"
 #include "waybill/retry_policy.hpp"
-#include "waybill/subscription.hpp"
 
 namespace waybill {
 
@@ -47,8 +46,5 @@ struct DeliveryPolicy {
 [[nodiscard]] std::optional<Duration> parse_policy_duration(std::string_view text);
 /// Throws ConfigError that names the first wrong setting. `max_age` is that of the route or subscription.
 void require_valid(const DeliveryPolicy& policy, std::optional<Duration> max_age = {});
-
-[[nodiscard]] DeliveryPolicy policy_of(const Subscription& subscription);
-void set_policy(Subscription& subscription, const DeliveryPolicy& policy);
 
 }  // namespace waybill

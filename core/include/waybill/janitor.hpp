@@ -9,15 +9,16 @@
 #include <vector>
 
 #include "waybill/event_repository.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill {
 
-class StoreRules;
-
-/// Says how long finished events stay, counted from their last change. A step whose age is not set is never done.
-struct Retention {
-  std::optional<Duration> archive_after{};
-  std::optional<Duration> purge_after{};
+/// When finished events are removed, and the daily counts brought up to date.
+struct MaintenanceOptions {
+  Retention retention{};
+  /// The time between two passes; 0 turns them off. By default it is 10 minutes, and less for a short retention.
+  std::optional<Duration> every{};
+  bool only_for_retention{false};  ///< There are no passes unless the options or the store's rules set a retention.
 };
 
 struct JanitorOptions {
@@ -77,10 +78,5 @@ class Janitor {
   std::string own_lease_text_{};  ///< The text that this cleaner last stored to say that the work is its own.
   bool is_pass_ended_{false};     ///< The running pass has been ended.
 };
-
-// These are the names to use in new code.
-using RetentionCleaner = Janitor;
-using RetentionCleanerOptions = JanitorOptions;
-using RetentionCleanerReport = JanitorReport;
 
 }  // namespace waybill

@@ -25,6 +25,14 @@ inline constexpr std::string_view kResumedEventType = "waybill.destination.resum
 /// A destination that is paused for being down is probed at least this often.
 inline constexpr Duration kLongestProbeInterval = std::chrono::minutes{5};
 
+/// Says who has paused a destination, and why.
+struct PauseReason {
+  Timestamp since{};
+  std::string by{};
+  std::string reason{};
+  bool operator==(const PauseReason&) const = default;
+};
+
 /// Describes a period in which a destination has failed and nothing was delivered to it.
 struct Outage {
   std::string key{};          ///< The key is the result of key_of_route() or key_of_subscription().

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "waybill/admin.hpp"
-#include "waybill/relay_service.hpp"
+#include "waybill/route_options.hpp"
 
 namespace waybill {
 

@@ -13,33 +13,17 @@
 #include <utility>
 #include <vector>
 
-#include "waybill/delivery_policy.hpp"
 #include "waybill/janitor.hpp"
 #include "waybill/registry.hpp"
 #include "waybill/relay_runner.hpp"
+#include "waybill/route_options.hpp"
 #include "waybill/rules.hpp"
+#include "waybill/service_status.hpp"
 #include "waybill/source.hpp"
 #include "waybill/store.hpp"
+#include "waybill/subscription.hpp"
 
 namespace waybill {
-
-/// Where the events that match a pattern go. An event takes the first route that matches; one without a pattern is
-/// tried last.
-struct RouteOptions {
-  RoutePattern pattern{};
-  std::string url{};
-  DeliveryPolicy policy{};
-  std::optional<unsigned> workers{};  ///< By default ServiceOptions::workers.
-  /// The label is shown in place of the URL, and commands take it. It has 1 to 64 letters, digits, `.`, `_` and `-`.
-  std::string label{};
-  /// Unless it is empty, the route takes only events of these types, and leaves the others to other relays.
-  std::set<std::string> event_types{};
-  std::optional<Duration> max_age{};  ///< See Route::max_age. By default ServiceOptions::max_age.
-
-  /// Returns the pattern with the label, or else with the URL without its secrets: the route's name in logs, metrics
-  /// and all views.
-  [[nodiscard]] std::string name() const;
-};
 
 /// Subscriptions that the program defines, each with where it begins when the store does not know it yet.
 using ConfiguredSubscriptions = std::vector<std::pair<Subscription, SubscriptionStart>>;
@@ -60,14 +44,6 @@ struct ServedStore {
   /// The fields that are the same for all of the store's events. RelayService::check() opens no store, so it checks the
   /// routes' addresses against these. A real run gets them from the store.
   FixedFields fixed_fields{};
-};
-
-/// When finished events are removed, and the daily counts brought up to date.
-struct MaintenanceOptions {
-  Retention retention{};
-  /// The time between two passes; 0 turns them off. By default it is 10 minutes, and less for a short retention.
-  std::optional<Duration> every{};
-  bool only_for_retention{false};  ///< There are no passes unless the options or the store's rules set a retention.
 };
 
 /// The defaults are those of `waybill relay`, whose flags have the same names (docs/concepts/delivery.md). A store's
@@ -132,29 +108,6 @@ struct Connectors {
   /// Returns the event types for which the destination at a URL has handlers. Except with the preset `device`, they
   /// become the route's `event_types`. The function may be empty.
   std::function<std::set<std::string>(const std::string& url)> event_types_of{};
-};
-
-/// Whether a route of a running service takes events.
-struct RouteStatus {
-  std::string name{};
-  RoutePattern pattern{};
-  bool up{true};
-  bool paused{false};       ///< An operator has paused it.
-  bool auto_paused{false};  ///< The destination is paused because it has been down for DeliveryPolicy::pause_after.
-  std::size_t endpoints_paused{0};
-  bool failing{false};  ///< It can be reached, but takes no events: see DestinationState::failing_since.
-  std::vector<EndpointLimit> limits{};  ///< See DestinationState.
-};
-
-/// How a service is doing with one store.
-struct StoreStatus {
-  /// Why the service does not do its work; empty when it does. A destination that is down is not such a reason.
-  std::string problem{};
-  Duration since_last_step{0};  ///< See RelayRunner::since_last_step().
-  StepResult total{};           ///< What the routes have done so far.
-  std::vector<RouteStatus> routes{};
-  std::vector<SourceStatus> sources{};
-  IdlePace pace{};  ///< See RelayRunner::pace().
 };
 
 /// What a service has done with one store.

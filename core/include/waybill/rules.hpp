@@ -19,6 +19,12 @@ namespace waybill {
 /// The presets' names, written as the choices of an option.
 inline constexpr std::string_view kPresets = "production|device";
 
+/// Says how long finished events stay, counted from their last change. A step whose age is not set is never done.
+struct Retention {
+  std::optional<Duration> archive_after{};
+  std::optional<Duration> purge_after{};
+};
+
 /// Describes a rule. Its name is that of the flag or the URL option with the same meaning, if there is one.
 struct RuleSpec {
   enum class Type { choice, boolean, age, count, bytes, batch, retry, patterns, text };

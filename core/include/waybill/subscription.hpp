@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/delivery_policy.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/outage.hpp"
 
@@ -45,12 +46,7 @@ struct SubscriptionFilter {
 
 /// Defines a subscription. Settings left unset are the relay's own, except that a webhook is retried for days.
 struct Subscription {
-  struct Pause {
-    Timestamp since{};
-    std::string by{};
-    std::string reason{};
-    bool operator==(const Pause&) const = default;
-  };
+  using Pause = PauseReason;
 
   std::string name{};  ///< A name has 1 to 64 letters, digits, `.`, `_` and `-`, and starts with a letter or a digit.
   SubscriptionFilter wants{};
@@ -83,6 +79,9 @@ struct Subscription {
 
 /// Throws a ConfigError that names the field if a setting is invalid. It does not parse the URL in `to`.
 void require_valid(const Subscription& subscription);
+
+[[nodiscard]] DeliveryPolicy policy_of(const Subscription& subscription);
+void set_policy(Subscription& subscription, const DeliveryPolicy& policy);
 
 /// Says which existing events a new subscription gets. By default it gets only those that would otherwise reach nobody:
 /// they still wait when a service with the route `subscriptions:` starts, and no other subscription has taken them.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "waybill/health.hpp"
+#include "waybill/service_status.hpp"
 
 namespace waybill {
 

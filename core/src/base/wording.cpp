@@ -6,9 +6,9 @@
 #include <array>
 #include <utility>
 
+#include "core/internal/quoting.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill {
 

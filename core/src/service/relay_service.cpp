@@ -9,10 +9,10 @@
 #include <mutex>
 #include <thread>
 
+#include "core/internal/threads.hpp"
 #include "engine/relay/running.hpp"
 #include "service/address_check.hpp"
 #include "service/store_supervisor.hpp"
-#include "core/internal/threads.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
 
 namespace waybill {
@@ -216,14 +216,12 @@ class RelayService::Impl {
   }
 
   void check_configured_subscription(const Subscription& subscription) const {
-    if constexpr (kWithSubscriptions) {
-      try {
-        Subscription own = subscription;
-        own.configured = true;
-        (void)connectors_.open_subscription(own, Timestamp{}, {});
-      } catch (const ConfigError& error) {
-        throw ConfigError("subscription '" + subscription.name + "': " + error.what());
-      }
+    try {
+      Subscription own = subscription;
+      own.configured = true;
+      (void)connectors_.open_subscription(own, Timestamp{}, {});
+    } catch (const ConfigError& error) {
+      throw ConfigError("subscription '" + subscription.name + "': " + error.what());
     }
   }
 

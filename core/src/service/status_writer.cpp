@@ -11,9 +11,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "features/health/holdups.hpp"
 #include "base/utf8.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "engine/control/known_sources.hpp"
+#include "features/health/holdups.hpp"
 
 namespace waybill {
 namespace {

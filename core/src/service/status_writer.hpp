@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/periodic_task.hpp"
+#include "core/internal/route_history.hpp"
 #include "engine/control/operator_command_poller.hpp"
 #include "engine/control/relay_registration.hpp"
 #include "service/source_threads.hpp"
-#include "core/internal/periodic_task.hpp"
-#include "core/internal/route_history.hpp"
 
 namespace waybill {
 

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "service/store_plan.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/store_requests.hpp"
+#include "service/store_plan.hpp"
 
 namespace waybill::detail {
 namespace {
@@ -77,8 +77,7 @@ class SteppedService::Impl {
     const auto [archive_after, purge_after] = plan_with_rules_->plan().options.maintenance.retention;
     const std::optional<Duration> shortest = archive_after ? archive_after : purge_after;
     const Timestamp now = store_->now();
-    if (!shortest ||
-        std::chrono::abs(now - last_retention_pass_at_) < std::min(*shortest / 10, RetentionCleanerOptions{}.every))
+    if (!shortest || std::chrono::abs(now - last_retention_pass_at_) < std::min(*shortest / 10, JanitorOptions{}.every))
       return;
     last_retention_pass_at_ = now;
     if (purge_after) (void)store_->purge(now - *purge_after, SIZE_MAX);

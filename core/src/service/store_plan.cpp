@@ -6,15 +6,16 @@
 
 #include <algorithm>
 
+#include "base/url/scheme_traits.hpp"
+#include "core/internal/owner.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/removal_rules.hpp"
+#include "core/internal/rule_values.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "engine/control/relay_conflicts.hpp"
 #include "engine/rules/ruled_options.hpp"
-#include "features/subscriptions/subscription_service.hpp"
-#include "base/url/scheme_traits.hpp"
-#include "core/internal/removal_rules.hpp"
-#include "waybill/route_state.hpp"
-#include "core/internal/rule_values.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
-#include "core/internal/owner.hpp"
+#include "waybill/subscriptions.hpp"
 
 namespace waybill {
 namespace {
@@ -45,6 +46,29 @@ ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTr
 
 /// Validates the routes, puts them in the order in which they are tried, and sets their numbers of workers. A store
 /// that has subscriptions but no route gets the route to kHandoverUrl, which sends nothing and only finishes events.
+// Returns the routes for a service that was given none. If subscriptions exist or are expected, that is one route to
+// kHandoverUrl, which finishes all events unsent and leaves their delivery to the subscriptions. Throws ConfigError if
+// relays have had real routes on this store, since those would lose their events.
+std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {
+  bool wanted = plan.connectors.expects_subscriptions || !plan.served.subscriptions.empty();
+  std::vector<RouteState> known;
+  try {
+    const std::unique_ptr<IEventRepository> store = plan.served.store.connect();
+    wanted = wanted || Subscriptions(*store).any();
+    known = saved_routes(*store).value_or(known);
+  } catch (const StorageError&) {
+    known.clear();  // The error is reported when the store is opened for delivery.
+  }
+  if (!wanted) return {};
+  const RouteOptions own{RoutePattern{}, std::string(kHandoverUrl)};
+  for (const RouteState& route : known)
+    if (route.name != own.name())
+      throw ConfigError("relays have had the route '" + route.name +
+                        "' on this store, and one without routes would finish its events unsent. Give this one the "
+                        "same routes, or say --to subscriptions: if they are gone");
+  return {own};
+}
+
 void choose_routes(StorePlan& plan) {
   std::vector<RouteOptions>& routes = plan.served.routes;
   for (RouteOptions& route : routes) {
@@ -53,12 +77,11 @@ void choose_routes(StorePlan& plan) {
     require_valid(route.policy, route.max_age);
   }
   arrange_routes(routes, plan.connectors.check_url);
-  if constexpr (kWithSubscriptions)
-    if (routes.empty() && plan.connectors.open_subscription) routes = route_for_subscriptions(plan);
+  if (routes.empty() && plan.connectors.open_subscription) routes = route_for_subscriptions(plan);
   if (routes.empty() && plan.served.sources.empty())
     throw ConfigError("there is no route, so events have nowhere to go; add one, as `--to stdout:` does");
   if (!routes.empty() && !plan.connectors.open_route) throw ConfigError("Connectors::open_route is empty");
-  if (!plan.served.subscriptions.empty() && !(kWithSubscriptions && plan.connectors.open_subscription))
+  if (!plan.served.subscriptions.empty() && !plan.connectors.open_subscription)
     throw ConfigError("subscriptions need Connectors::open_subscription, and a build with WAYBILL_WITH_SUBSCRIPTIONS");
   for (const RouteOptions& route : routes) plan.worker_counts.push_back(route.workers.value_or(plan.options.workers));
 }

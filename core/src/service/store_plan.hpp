@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "service/shared_destination.hpp"
-#include "waybill/relay_list.hpp"
+#include "core/internal/relay_list.hpp"
 #include "core/internal/transport_store.hpp"
+#include "service/shared_destination.hpp"
 #include "waybill/relay_service.hpp"
 #include "waybill/write_once.hpp"
 

@@ -13,26 +13,38 @@
 
 #include <algorithm>
 
-#include "engine/relay/age_limit.hpp"
-#include "engine/relay/running.hpp"
-#include "service/address_check.hpp"
 #include "base/url/scheme_traits.hpp"
 #include "core/internal/notes.hpp"
+#include "core/internal/owner.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "core/internal/source_notes.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wording.hpp"
-#include "core/internal/owner.hpp"
+#include "engine/relay/age_limit.hpp"
+#include "engine/relay/running.hpp"
+#include "service/address_check.hpp"
 
 namespace waybill {
 namespace {
 
 std::unique_ptr<SubscriptionService> make_subscription_service(const StorePlan& plan, ITelemetry& telemetry,
                                                                PeriodicTask& writing, const SourceThreads& sources) {
-  if constexpr (kWithSubscriptions)
-    if (plan.connectors.open_subscription)
-      return serve_subscriptions(
-          plan, telemetry, [&writing] { writing.wake(); }, sources.may_deliver());
-  return std::make_unique<SubscriptionService>();
+  if (!plan.connectors.open_subscription) return std::make_unique<SubscriptionService>();
+  SubscriptionRunnerOptions options;
+  options.on_error = [&writing] { writing.wake(); };
+  options.poll = plan.options.poll;
+  options.idle_poll = plan.options.idle_poll;
+  options.shutdown_deadline = plan.options.shutdown_deadline;
+  const auto open = [&plan](const Subscription& one, Timestamp now) {
+    return plan.decorate_transport("subscription:" + one.name,
+                                   plan.connectors.open_subscription(one, now, plan.transport_context()));
+  };
+  options.subscriptions = {plan.runner_options().relay, plan.options.retry, plan.served.subscriptions, open,
+                           plan.connectors.timeout_of};
+  options.subscriptions.is_dead_head_unset = !plan.options.dead_head;
+  options.subscriptions.relay.may_deliver = sources.may_deliver();
+  return serve_subscriptions({plan.served.store, plan.served.routes, std::move(options), plan.log}, telemetry);
 }
 
 ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool is_write_once_relay) {
@@ -41,7 +53,7 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool i
   relay.partition_group = plan.partition_group(is_write_once_relay);
   relay.partition_owner = unique_owner();
   relay.ordering = plan.options.ordering;
-  relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
+  relay.serves_subscriptions = plan.connectors.open_subscription != nullptr;
   for (const RouteOptions& route : plan.served.routes)
     relay.routes.push_back({route.name(), route.pattern.to_string(), plan.worker_counts[relay.routes.size()],
                             route.event_types, false, traits_of_scheme(route.url).has_one_sender,

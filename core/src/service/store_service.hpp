@@ -6,15 +6,16 @@
 #include <memory>
 #include <optional>
 
-#include "engine/runner/relay_presence.hpp"
-#include "engine/runner/runner.hpp"
-#include "service/route_share.hpp"
-#include "engine/runner/side_connection.hpp"
-#include "service/source_threads.hpp"
-#include "service/status_writer.hpp"
-#include "features/subscriptions/subscription_service.hpp"
 #include "core/internal/background_maintenance.hpp"
 #include "core/internal/periodic_task.hpp"
+#include "core/internal/relay_list.hpp"
+#include "engine/runner/relay_presence.hpp"
+#include "engine/runner/runner.hpp"
+#include "engine/runner/side_connection.hpp"
+#include "features/subscriptions/subscription_service.hpp"
+#include "service/route_share.hpp"
+#include "service/source_threads.hpp"
+#include "service/status_writer.hpp"
 
 namespace waybill {
 

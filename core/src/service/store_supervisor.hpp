@@ -7,8 +7,8 @@
 #include <mutex>
 #include <string>
 
-#include "service/store_service.hpp"
 #include "core/internal/periodic_task.hpp"
+#include "service/store_service.hpp"
 
 namespace waybill {
 

@@ -2,8 +2,8 @@
 
 #include <bit>
 
-#include "log_bytes.hpp"
 #include "features/log/mysql/binlog_parser.hpp"
+#include "log_bytes.hpp"
 
 namespace waybill::test::formats {
 namespace {

@@ -1,8 +1,8 @@
 #pragma once
 // A binary log that a test writes event by event, and a parser that follows the table shop.outbox in it.
 
-#include "log_bytes.hpp"
 #include "features/log/mysql/binlog_parser.hpp"
+#include "log_bytes.hpp"
 
 namespace waybill::test::formats {
 

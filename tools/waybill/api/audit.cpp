@@ -5,8 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "waybill/error.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/error.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::cli::api {

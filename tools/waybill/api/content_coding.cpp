@@ -7,8 +7,8 @@
 #include <sstream>
 #include <vector>
 
-#include "server/access.hpp"
 #include "core/internal/choice.hpp"
+#include "server/access.hpp"
 #include "transports/internal/compression.hpp"
 
 namespace waybill::cli::api {

@@ -5,9 +5,11 @@
 #include <nlohmann/json.hpp>
 
 #include "api.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/route_history.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
-#include "core/internal/route_history.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::cli::api {

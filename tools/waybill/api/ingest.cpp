@@ -8,16 +8,16 @@
 
 #include "api.hpp"
 #include "content_coding.hpp"
-#include "output/text.hpp"
-#include "waybill/binary_body.hpp"
-#include "waybill/codec.hpp"
 #include "core/internal/ordered_append.hpp"
 #include "core/internal/text.hpp"
-#include "waybill/limits.hpp"
-#include "waybill/origin.hpp"
+#include "output/text.hpp"
 #include "transports/internal/attribute_header.hpp"
 #include "transports/internal/compression.hpp"
 #include "transports/internal/event_reader.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/codec.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli::api {

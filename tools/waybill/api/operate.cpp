@@ -4,10 +4,10 @@
 
 #include "api.hpp"
 #include "config/arguments.hpp"
+#include "features/subscriptions/report.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
 #include "session.hpp"
-#include "features/subscriptions/report.hpp"
 
 namespace waybill::cli::api {
 namespace {
@@ -83,7 +83,7 @@ HttpResponse archive(const Context& context, const Call& call) {
   Operation operation{call.caller.name, "archive", Json{{"older_than", age}}.dump()};
   std::optional<std::size_t> expired;
   Json answer = carry_out(context, operation, false, [&](IEventRepository& store) {
-    if constexpr (kWithSubscriptions) expired = expire_deliveries(store);
+    expired = expire_deliveries(store);
     const Timestamp before = resolve_time(age, store.now());
     for (std::size_t count = 1; count > 0 && operation.count < kMostChanges;)
       operation.count += count = store.archive(before, kArchiveBatch);

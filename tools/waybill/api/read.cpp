@@ -7,14 +7,14 @@
 
 #include "api.hpp"
 #include "api_description.hpp"
+#include "core/internal/wording.hpp"
 #include "features/health/health_report.hpp"
+#include "features/subscriptions/report.hpp"
 #include "output/page_size.hpp"
 #include "output/route_json.hpp"
 #include "parameters.hpp"
-#include "features/subscriptions/report.hpp"
-#include "waybill/detail/byte_budget.hpp"
 #include "waybill/codec.hpp"
-#include "core/internal/wording.hpp"
+#include "waybill/detail/byte_budget.hpp"
 #include "waybill/error.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/limits.hpp"
@@ -61,12 +61,12 @@ HttpResponse show_event(const Context& context, const std::string& event_no) {
     handover = handover_of(store, *found);
     is_late = is_cancelled_too_late(store, *found);
     reasons = explain_event(store, *found, figures != nullptr ? &figures->findings : nullptr);
-    if constexpr (kWithSubscriptions) deliveries = deliveries_of_event(store, *found);
+    deliveries = deliveries_of_event(store, *found);
     return found;
   });
   if (!event) return error_response(404, "no_such_event", "there is no event with this number");
   std::string body = event_json(context, *event, true);
-  if constexpr (kWithSubscriptions) add_deliveries(deliveries, reasons, body);
+  add_deliveries(deliveries, reasons, body);
   if (handover) add_handover(*event, *handover, body);
   add_reasons(reasons, body);
   body.back() = ',';  // was the closing brace; the payload stays as it was written
@@ -289,7 +289,7 @@ HttpResponse session(const Context& context, const Call& call) {
       {"name", call.caller.name},
       {"role", to_string(call.caller.main_role())},
       {"roles", std::move(roles)},
-      {"manages", kWithSubscriptions ? Json(call.caller.may(Role::manage)) : Json{}},
+      {"manages", subscription_endpoints().empty() ? Json{} : Json(call.caller.may(Role::manage))},
       {"payloads", context.payloads},
       {"store", context.store},
       {"table", context.table.empty() ? Json{} : Json(context.table)},

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "content_coding.hpp"
-#include "core/internal/with_subscriptions.hpp"
 #include "transports/internal/compression.hpp"
 
 namespace waybill::cli::api {
@@ -68,10 +67,8 @@ struct FoundEndpoint {
 
 FoundEndpoint find_endpoint(const HttpRequest& request) {
   std::string methods;
-  std::span<const Endpoint> of_subscriptions;
-  if constexpr (kWithSubscriptions) of_subscriptions = subscription_endpoints();
   for (const auto endpoints : {read_endpoints(), survey_endpoints(), operate_endpoints(), control_endpoints(),
-                               ingest_endpoints(), of_subscriptions, page_endpoints()})
+                               ingest_endpoints(), subscription_endpoints(), page_endpoints()})
     for (const Endpoint& endpoint : endpoints) {
       auto arguments = match(endpoint.path, request.path);
       if (!arguments) continue;

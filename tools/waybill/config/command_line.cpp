@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "session.hpp"
 #include "core/internal/quoting.hpp"
 #include "core/internal/redaction.hpp"
+#include "session.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -6,7 +6,6 @@
 
 #include "config/arguments.hpp"
 #include "session.hpp"
-#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -74,7 +73,7 @@ void add_filter_options(CLI::App& app, FilterOptions& options) {
       add_count(app, term.flag, options.min_retries, term.help, {0, 1000000})->group(group);
     else if (type == "TIME")
       add_time(app, term.flag, text, term.help)->group(group);
-    else if (kWithSubscriptions || std::string_view{term.parameter} != "subscription")
+    else
       app.add_option(term.flag, text, term.help)->type_name(term.type)->check(check_not_empty)->group(group);
   }
   add_duration(app, "--older-than", options.older_than, "created longer ago than this; 0s: any age")->group(group);

@@ -3,8 +3,8 @@
 
 #include <map>
 
-#include "waybill/admin.hpp"
 #include "core/internal/wording.hpp"
+#include "waybill/admin.hpp"
 
 namespace CLI {
 class App;

@@ -8,10 +8,10 @@
 #include <array>
 #include <span>
 
-#include "verb.hpp"
 #include "core/internal/choice.hpp"
-#include "core/internal/text.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/text.hpp"
+#include "verb.hpp"
 
 namespace waybill::cli {
 namespace {

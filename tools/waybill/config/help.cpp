@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "config/arguments.hpp"
-#include "session.hpp"
 #include "core/internal/text.hpp"
+#include "session.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "config/arguments.hpp"
 #include "core/internal/choice.hpp"
-#include "waybill/route_state.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "waybill/transports/connectors.hpp"
 
 namespace waybill::cli {

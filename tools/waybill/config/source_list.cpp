@@ -5,10 +5,10 @@
 
 #include <algorithm>
 
-#include "waybill/backends/log.hpp"
-#include "core/internal/source_notes.hpp"
-#include "waybill/detail/unknown_scheme.hpp"
 #include "core/internal/redaction.hpp"
+#include "core/internal/source_notes.hpp"
+#include "waybill/backends/log.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 
 namespace waybill::cli {
 namespace {

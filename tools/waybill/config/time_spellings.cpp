@@ -2,8 +2,8 @@
 
 #include "config/time_spellings.hpp"
 
-#include "output/text.hpp"
 #include "core/internal/text.hpp"
+#include "output/text.hpp"
 #include "transports/internal/calendar.hpp"
 
 namespace waybill::cli {

@@ -9,11 +9,11 @@
 #include <map>
 #include <optional>
 
-#include "daemon/reload.hpp"
 #include "core/internal/child_process.hpp"
-#include "core/internal/text.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/redaction.hpp"
+#include "core/internal/text.hpp"
+#include "daemon/reload.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -9,10 +9,10 @@
 
 #include "config/command_line.hpp"
 #include "config/weak_security.hpp"
-#include "session.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/quoting.hpp"
 #include "core/internal/redaction.hpp"
+#include "session.hpp"
+#include "waybill/error.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/url.hpp"
 

@@ -6,13 +6,13 @@
 #include <array>
 #include <string>
 
-#include "session.hpp"
 #include "core/internal/choice.hpp"
-#include "waybill/route_state.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "core/internal/text.hpp"
+#include "core/internal/text_file.hpp"
+#include "session.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
-#include "core/internal/text_file.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {

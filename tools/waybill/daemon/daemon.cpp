@@ -17,10 +17,10 @@
 #include <thread>
 #include <utility>
 
+#include "core/internal/threads.hpp"
 #include "daemon/reload.hpp"
 #include "process_memory.hpp"
 #include "server/service_manager.hpp"
-#include "core/internal/threads.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "config/command_line.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::cli {
 namespace {

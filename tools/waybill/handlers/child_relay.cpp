@@ -14,15 +14,15 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include "backends/internal/driver_zone.hpp"
 #include "config/route_arguments.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/relay_list.hpp"
 #include "handlers/start_message.hpp"
 #include "handlers/status_responder.hpp"
 #include "output/json_text.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "backends/internal/driver_zone.hpp"
-#include "core/internal/notes.hpp"
-#include "waybill/relay_list.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill::cli {

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "waybill/routing.hpp"
 #include "transports/internal/service_link.hpp"
+#include "waybill/routing.hpp"
 
 namespace waybill::cli {
 

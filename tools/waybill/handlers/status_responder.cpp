@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "config/source_list.hpp"
+#include "core/internal/threads.hpp"
 #include "features/health/check_report.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
-#include "core/internal/threads.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <charconv>
 
-#include "waybill/limits.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/limits.hpp"
 
 namespace waybill::server {
 namespace {

@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "core/internal/wording.hpp"
 
 namespace waybill::server {

@@ -12,10 +12,12 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "core/internal/notes.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/store_services.hpp"
 #include "metrics/service_metrics.hpp"
 #include "metrics/subscription_figures.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::server {

@@ -10,14 +10,14 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/periodic_task.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/source_notes.hpp"
 #include "metrics/prometheus.hpp"
 #include "metrics/timeline.hpp"
 #include "waybill/detail/idle_pace.hpp"
-#include "core/internal/periodic_task.hpp"
-#include "waybill/relay_list.hpp"
-#include "waybill/route_state.hpp"
-#include "core/internal/source_notes.hpp"
 #include "waybill/event_repository.hpp"
+#include "waybill/route_state.hpp"
 #include "waybill/verdict.hpp"
 
 namespace waybill::server {

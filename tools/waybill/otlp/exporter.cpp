@@ -9,8 +9,8 @@
 #include <iterator>
 #include <utility>
 
-#include "metrics/store_figures.hpp"
 #include "core/internal/threads.hpp"
+#include "metrics/store_figures.hpp"
 
 namespace waybill::otlp {
 

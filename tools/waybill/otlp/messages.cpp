@@ -8,8 +8,8 @@
 #include <random>
 #include <utility>
 
-#include "waybill/json.hpp"
 #include "core/internal/redaction.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill::otlp {
 namespace {

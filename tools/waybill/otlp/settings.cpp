@@ -10,9 +10,9 @@
 #include <set>
 
 #include "core/internal/choice.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/owner.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/error.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::otlp {

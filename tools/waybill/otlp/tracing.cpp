@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "core/internal/quoting.hpp"
 #include "otlp/exporter.hpp"
 #include "waybill/forwarding_repository.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill::otlp {

@@ -9,6 +9,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/internal/relay_list.hpp"
+
 namespace waybill::cli {
 namespace {
 

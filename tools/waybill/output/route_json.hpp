@@ -5,9 +5,9 @@
 #include <optional>
 #include <vector>
 
+#include "core/internal/relay_list.hpp"
 #include "output/json_text.hpp"
-#include "waybill/relay_list.hpp"
-#include "core/internal/route_commands.hpp"
+#include "waybill/admin.hpp"
 
 namespace waybill::cli {
 

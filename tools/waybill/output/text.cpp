@@ -10,8 +10,8 @@
 #include <system_error>
 #include <utility>
 
-#include "waybill/limits.hpp"
 #include "core/internal/redaction.hpp"
+#include "waybill/limits.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/internal/wording.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/wording.hpp"
 
 namespace waybill::cli {
 

@@ -3,10 +3,10 @@
 #include "relay/check_page.hpp"
 
 #include "api/parameters.hpp"
-#include "output/text.hpp"
-#include "server/http_get.hpp"
 #include "core/internal/text.hpp"
 #include "core/internal/wording.hpp"
+#include "output/text.hpp"
+#include "server/http_get.hpp"
 
 namespace waybill::cli {
 namespace {

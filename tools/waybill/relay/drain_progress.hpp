@@ -6,8 +6,8 @@
 #include <memory>
 #include <optional>
 
-#include "session.hpp"
 #include "core/internal/periodic_task.hpp"
+#include "session.hpp"
 
 namespace waybill::cli {
 

@@ -6,11 +6,11 @@
 #include "relay/relay_check.hpp"
 
 #include "config/route_arguments.hpp"
+#include "core/internal/background_maintenance.hpp"
 #include "daemon/listen_check.hpp"
 #include "store/store_setup.hpp"
-#include "core/internal/background_maintenance.hpp"
-#include "waybill/detail/unknown_scheme.hpp"
 #include "transports/internal/trial.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/writer_findings.hpp"
 
 #ifdef WAYBILL_WITH_SERVE

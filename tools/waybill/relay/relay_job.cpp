@@ -15,16 +15,16 @@
 #include "config/route_arguments.hpp"
 #include "config/store_list.hpp"
 #include "config/warnings.hpp"
+#include "core/internal/choice.hpp"
 #include "daemon/daemon.hpp"
 #include "daemon/reload.hpp"
+#include "features/subscriptions/allowed_destinations.hpp"
 #include "relay/drain_progress.hpp"
 #include "relay/relay_check.hpp"
 #include "relay/relay_monitoring_scope.hpp"
 #include "relay/relay_report.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "core/internal/choice.hpp"
-#include "core/internal/with_subscriptions.hpp"
 #include "waybill/transports/connectors.hpp"
 #include "waybill/transports/exec.hpp"
 
@@ -195,9 +195,7 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
 
 Connectors service_connectors(const RelayArguments& arguments, const TransportRegistry& transports) {
   if (!arguments.has_routes()) return {};
-  if constexpr (kWithSubscriptions)
-    return connectors_of(transports, AllowedDestinations{arguments.allowed_destination_globs});
-  return connectors_of(transports);
+  return connectors_of(transports, allowed_destinations(arguments.allowed_destination_globs));
 }
 
 int run_relay(const RelayArguments& arguments, const Session& session) {

@@ -5,9 +5,9 @@
 #include <span>
 #include <string>
 
+#include "core/internal/periodic_task.hpp"
 #include "metrics/prometheus.hpp"
 #include "relay/relay_job.hpp"
-#include "core/internal/periodic_task.hpp"
 
 namespace waybill::cli {
 

@@ -7,10 +7,10 @@
 #include <nlohmann/json.hpp>
 
 #include "config/command_line.hpp"
+#include "core/internal/source_notes.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "verb.hpp"
-#include "core/internal/source_notes.hpp"
 
 namespace waybill::cli {
 namespace {

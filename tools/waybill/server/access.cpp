@@ -15,8 +15,8 @@
 
 #include "core/internal/choice.hpp"
 #include "core/internal/text.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/error.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::server {

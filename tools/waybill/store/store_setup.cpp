@@ -9,9 +9,9 @@
 #include <string_view>
 
 #include "config/command_line.hpp"
-#include "store/store_file.hpp"
 #include "core/internal/choice.hpp"
 #include "core/internal/notes.hpp"
+#include "store/store_file.hpp"
 
 namespace waybill::cli {
 namespace {

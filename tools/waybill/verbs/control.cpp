@@ -10,10 +10,12 @@
 
 #include "config/arguments.hpp"
 #include "config/route_arguments.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/source_notes.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "core/internal/source_notes.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -6,13 +6,13 @@
 
 #include "config/arguments.hpp"
 #include "config/filter.hpp"
+#include "core/internal/text.hpp"
 #include "output/page_size.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verbs/control.hpp"
 #include "waybill/codec.hpp"
-#include "core/internal/text.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -21,17 +21,17 @@
 #include <utility>
 
 #include "config/arguments.hpp"
+#include "core/internal/ordered_append.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "verb.hpp"
-#include "verbs/deferred_stop.hpp"
-#include "core/internal/ordered_append.hpp"
-#include "waybill/limits.hpp"
-#include "waybill/origin.hpp"
 #include "transports/internal/encoding.hpp"
 #include "transports/internal/input_file.hpp"
 #include "transports/internal/read_ahead.hpp"
+#include "verb.hpp"
+#include "verbs/deferred_stop.hpp"
+#include "waybill/limits.hpp"
+#include "waybill/origin.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -10,12 +10,12 @@
 #include "config/source_list.hpp"
 #include "config/store_list.hpp"
 #include "config/warnings.hpp"
+#include "features/subscriptions/allowed_destinations.hpp"
 #include "handlers/child_relay.hpp"
 #include "relay/relay_job.hpp"
 #include "session.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -185,11 +185,10 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
   app.add_flag("--write-once", arguments.service.write_once,
                "deliver new events without claiming them, so that an event's row is updated once, after the delivery, "
                "instead of before and after; the default in a new store, which --write-once=false declines");
-  if constexpr (kWithSubscriptions)
-    add_list(app, "--allow-destination", arguments.allowed_destination_globs,
-             "deliver the store's subscriptions whose URL matches this pattern, such as 'https://*'; without the flag, "
-             "this relay delivers none of them")
-        ->type_name("GLOB");
+  add_allow_destination(
+      app, arguments.allowed_destination_globs,
+      "deliver the store's subscriptions whose URL matches this pattern, such as 'https://*'; without the flag, "
+      "this relay delivers none of them");
   app.add_flag("--check", arguments.check_only,
                "test the store, the ports to listen on, the URLs and the password, key and template files that they "
                "name, then exit; contacts no destination or broker, and changes no data");

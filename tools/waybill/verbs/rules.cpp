@@ -6,11 +6,11 @@
 #include <nlohmann/json.hpp>
 
 #include "config/arguments.hpp"
+#include "core/internal/notes.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
 #include "verbs/control.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -7,9 +7,14 @@
 #include "config/route_arguments.hpp"
 #include "config/source_list.hpp"
 #include "config/warnings.hpp"
+#include "core/internal/background_maintenance.hpp"
+#include "core/internal/ordered_append.hpp"
+#include "core/internal/route_history.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "daemon/daemon.hpp"
 #include "daemon/listen_check.hpp"
 #include "daemon/reload.hpp"
+#include "features/subscriptions/allowed_destinations.hpp"
 #include "metrics/traffic.hpp"
 #include "metrics/watch_pages.hpp"
 #include "output/text.hpp"
@@ -18,10 +23,6 @@
 #include "store/store_file.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"
-#include "core/internal/background_maintenance.hpp"
-#include "core/internal/ordered_append.hpp"
-#include "core/internal/route_history.hpp"
-#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -223,10 +224,9 @@ Action define_serve(CLI::App& app, Session& session) {
                  "file that gets a line of JSON for each operator's action, such as a retry; without it, these lines "
                  "go to the log output")
       ->type_name("FILE");
-  if constexpr (kWithSubscriptions)
-    add_list(app, "--allow-destination", arguments->destinations,
-             "URL pattern; this server neither saves nor tests a subscription whose URL matches no such pattern")
-        ->type_name("GLOB");
+  add_allow_destination(
+      app, arguments->destinations,
+      "URL pattern; this server neither saves nor tests a subscription whose URL matches no such pattern");
   app.add_flag("--check", arguments->check,
                "test the store, the address of --listen and the files of --tokens, --certificate, --key and --audit, "
                "then exit; serves nothing, and changes no data");

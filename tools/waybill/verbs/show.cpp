@@ -5,17 +5,17 @@
 #include <cstdint>
 
 #include "config/guesses.hpp"
+#include "core/internal/quoting.hpp"
 #include "features/health/health_report.hpp"
+#include "features/subscriptions/report.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "features/subscriptions/report.hpp"
 #include "verb.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/json.hpp"
 #include "waybill/lifecycle.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill/write_once.hpp"
 
 namespace waybill::cli {
@@ -73,10 +73,9 @@ void print_route_status(const Event& event, std::vector<Problem> reasons, const 
     return;
   }
   std::string missing;
-  if constexpr (kWithSubscriptions)
-    for (const Delivery& one : deliveries)
-      if (one.state != Delivery::State::delivered)
-        missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
+  for (const Delivery& one : deliveries)
+    if (one.state != Delivery::State::delivered)
+      missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
   if (handover_of(store, event)) {
     if (deliveries.empty()) return print_line(explain_missing_deliveries(event));
     return print_line(missing.empty() ? "succeeded: delivered to " + counted(deliveries.size(), "subscription")
@@ -136,12 +135,11 @@ int run(const ShowOptions& options, const Session& session) {
     return kFailed;
   }
   const std::vector<Problem> reasons = explain_event(*repository, *event);
-  EventDeliveries known;
-  if constexpr (kWithSubscriptions) known = deliveries_of_event(*repository, *event);
+  const EventDeliveries known = deliveries_of_event(*repository, *event);
   if (session.common.json) {
     std::string line = to_json(*event);
     if (is_cancelled_too_late(*repository, *event)) line.insert(line.size() - 1, R"(,"cancelled_too_late":true)");
-    if constexpr (kWithSubscriptions) add_deliveries(known, reasons, line);
+    add_deliveries(known, reasons, line);
     if (const auto handover = handover_of(*repository, *event)) add_handover(*event, *handover, line);
     add_reasons(reasons, line);
     print_json_line(line);
@@ -156,7 +154,7 @@ int run(const ShowOptions& options, const Session& session) {
   if (!attempts.empty()) print_line("\nfailed deliveries");
   for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));
   print_route_status(*event, reasons, known.deliveries, *repository, session);
-  if constexpr (kWithSubscriptions) print_deliveries(known, reasons, session);
+  print_deliveries(known, reasons, session);
   return kDone;
 }
 

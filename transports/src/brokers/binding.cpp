@@ -17,13 +17,13 @@
 
 #include "brokers/message_template.hpp"
 #include "common/http_text.hpp"
-#include "features/shaping/json_text.hpp"
+#include "common/json_text.hpp"
+#include "core/internal/table_mapping.hpp"
+#include "transports/internal/attribute_header.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
-#include "core/internal/table_mapping.hpp"
 #include "waybill/json.hpp"
 #include "waybill/transports/broker.hpp"
-#include "transports/internal/attribute_header.hpp"
 #include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::brokers {

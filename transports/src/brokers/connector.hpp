@@ -14,8 +14,8 @@
 #include "brokers/client_support.hpp"
 #include "core/internal/error_marks.hpp"
 #include "core/internal/masked_answer.hpp"
-#include "core/internal/threads.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/threads.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {

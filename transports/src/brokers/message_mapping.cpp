@@ -13,13 +13,13 @@
 
 #include "brokers/binding.hpp"
 #include "brokers/message_template.hpp"
-#include "features/shaping/json_text.hpp"
-#include "waybill/binary_body.hpp"
+#include "common/json_text.hpp"
 #include "core/internal/fitted.hpp"
+#include "core/internal/quoting.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {

@@ -12,9 +12,9 @@
 #include <optional>
 
 #include "brokers/checkpoint_text.hpp"
-#include "features/shaping/json_text.hpp"
-#include "waybill/json.hpp"
+#include "common/json_text.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/json.hpp"
 #include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::brokers {

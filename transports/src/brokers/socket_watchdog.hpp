@@ -10,8 +10,8 @@
 #include <thread>
 #include <utility>
 
-#include "waybill/detail/silence_timer.hpp"
 #include "core/internal/threads.hpp"
+#include "waybill/detail/silence_timer.hpp"
 
 namespace waybill::brokers {
 

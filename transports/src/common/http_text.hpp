@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "waybill/error.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::transports {
 

@@ -1,8 +1,8 @@
 #include "http/answer_text.hpp"
 
+#include "core/internal/quoting.hpp"
 #include "core/internal/text.hpp"
 #include "waybill/limits.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill::transports {
 

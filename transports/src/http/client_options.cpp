@@ -10,10 +10,10 @@
 #include <fstream>
 #include <memory>
 
-#include "waybill/binary_body.hpp"
-#include "core/internal/text.hpp"
-#include "waybill/error.hpp"
 #include "core/internal/redaction.hpp"
+#include "core/internal/text.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <array>
 
-#include "http/http_outcome.hpp"
 #include "core/internal/error_marks.hpp"
+#include "http/http_outcome.hpp"
 
 namespace waybill::transports {
 

@@ -8,10 +8,10 @@
 #include <stdexcept>
 #include <utility>
 
+#include "core/internal/shared_connections.hpp"
 #include "http/client_options.hpp"
 #include "http/http_poller.hpp"
 #include "http/http_transfer.hpp"
-#include "core/internal/shared_connections.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::transports {

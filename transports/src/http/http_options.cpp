@@ -4,9 +4,9 @@
 #include <charconv>
 #include <sstream>
 
+#include "core/internal/text_file.hpp"
 #include "http/own_headers.hpp"
 #include "waybill/error.hpp"
-#include "core/internal/text_file.hpp"
 
 namespace waybill::transports {
 namespace {

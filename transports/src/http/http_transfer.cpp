@@ -15,12 +15,12 @@
 #include <system_error>
 #include <utility>
 
+#include "core/internal/error_marks.hpp"
+#include "core/internal/redaction.hpp"
 #include "http/answer_text.hpp"
 #include "http/client_options.hpp"
 #include "http/curl_errors.hpp"
 #include "http/shown_headers.hpp"
-#include "core/internal/error_marks.hpp"
-#include "core/internal/redaction.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "core/internal/shortest_try.hpp"
 #include "http/http_sender.hpp"
 #include "waybill/codec.hpp"
-#include "core/internal/shortest_try.hpp"
 #include "waybill/in_order.hpp"
 
 namespace waybill {

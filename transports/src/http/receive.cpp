@@ -5,13 +5,13 @@
 
 #include <limits>
 
-#include "http/webhook_signature.hpp"
-#include "waybill/binary_body.hpp"
 #include "core/internal/text.hpp"
+#include "http/webhook_signature.hpp"
+#include "transports/internal/attribute_header.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
-#include "transports/internal/attribute_header.hpp"
 
 namespace waybill::webhook_request {
 namespace {

@@ -5,10 +5,10 @@
 #include <string_view>
 #include <vector>
 
+#include "core/internal/quoting.hpp"
 #include "http/placeholders.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::transports {

@@ -10,8 +10,8 @@
 #include <optional>
 #include <stdexcept>
 
-#include "waybill/binary_body.hpp"
 #include "core/internal/text.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::transports {

@@ -5,11 +5,11 @@
 
 #include "common/event_line.hpp"
 #include "common/serial_transport.hpp"
-#include "waybill/binary_body.hpp"
 #include "core/internal/child_process.hpp"
 #include "core/internal/error_marks.hpp"
-#include "waybill/limits.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/limits.hpp"
 #include "waybill/transports/exec.hpp"
 
 namespace waybill {

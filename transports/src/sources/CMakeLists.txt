@@ -15,8 +15,8 @@ endif()
 
 waybill_library(sources)
 waybill_sources(waybill_sources .
-  HOT broker_source log_rows message_reader message_sink refusal_sink reread row_event_number_assigner row_sink
-    source_health store_group unreadable)
+  HOT broker_source log_rows message_reader message_sink reread row_event_number_assigner source_health store_group
+    unreadable)
 waybill_sources(waybill_sources input
   HOT byte_source calendar compression encoding event_reader input_file json_framing read_ahead spelling table_framing
     table_rows)

@@ -12,10 +12,10 @@
 #include <utility>
 
 #include "brokers/default_group.hpp"
-#include "sources/message_sink.hpp"
-#include "sources/source_health.hpp"
 #include "core/internal/periodic_task.hpp"
 #include "core/internal/source_notes.hpp"
+#include "sources/message_sink.hpp"
+#include "sources/source_health.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/store_origin.hpp"
 

@@ -11,12 +11,12 @@
 #include <utility>
 
 #include "core/internal/fitted.hpp"
-#include "waybill/origin.hpp"
 #include "core/internal/quoting.hpp"
-#include "waybill/transports/broker.hpp"
 #include "transports/internal/compression.hpp"
 #include "transports/internal/event_reader.hpp"
 #include "transports/internal/spelling.hpp"
+#include "waybill/origin.hpp"
+#include "waybill/transports/broker.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::input {

@@ -11,17 +11,22 @@
 
 #include <algorithm>
 #include <set>
+#include <unordered_map>
 #include <utility>
 
-#include "sources/log_rows.hpp"
+#include "core/internal/fitted.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/long_texts.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/ordered_append.hpp"
 #include "core/internal/store_requests.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wording.hpp"
-#include "core/internal/fitted.hpp"
+#include "sources/log_rows.hpp"
+#include "sources/unreadable.hpp"
 #include "waybill/forwarding_repository.hpp"
 #include "waybill/origin.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill::input {
 namespace {
@@ -56,6 +61,37 @@ class CollectingRepository final : public ForwardingRepository {
  private:
   std::vector<NewEvent>* const& collected_;  ///< While it is null, events are appended as usual.
 };
+
+/// What other processes do to the store, such as adding a subscription, is noticed within this time.
+constexpr Duration kStoreAnswerLifetime = std::chrono::seconds{5};
+
+/// Returns the places of the events that have a later one of their aggregate behind them. Aggregates of different
+/// types may be taken for one, which costs only a look-up.
+std::vector<std::size_t> events_with_followers(std::span<const NewEvent> events) {
+  std::vector<std::size_t> places;
+  std::unordered_map<std::string_view, std::size_t> last(events.size());
+  for (std::size_t at = 0; at < events.size(); ++at)
+    if (const auto [earlier, is_first] = last.try_emplace(events[at].aggregate_id, at); !is_first)
+      places.push_back(std::exchange(earlier->second, at));
+  return places;
+}
+
+/// An event with the number of another sender's event gets a number of its own, and is no conflict.
+bool may_conflict(const EventContent& holder, const NewEvent& event) {
+  const bool is_other_senders =
+      event.remark && holder.remark && (event.remark != holder.remark || event.event_source != holder.event_source);
+  return !is_other_senders && !content_difference(holder, event).empty();
+}
+
+/// A server may refuse a larger statement, so a row beyond this size is kept in parts.
+constexpr std::size_t kMaxDeadPayloadBytesOnServer = std::size_t{4} << 20U;
+constexpr std::size_t kMaxDeadPayloadBytesInFile = std::size_t{256} << 20U;
+constexpr Duration kNeverDueDelay = std::chrono::years{100};
+
+/// `deleted_when_due` is a delayed row that was found deleted after its due time; see LogRow::kGone.
+enum class RowKind { event, deleted_when_due, oversized, unreadable };
+
+RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.starts_with(LogRow::kExisting)}; }
 
 }  // namespace
 
@@ -265,6 +301,327 @@ void MessageSink::retry_store_call(const std::function<void()>& call, bool waits
       if (!waiting_helps(code) || (code == ErrorCode::full && !waits_for_room) || !wait_for_store_(error)) throw;
     }
   }
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// This part sets refused messages aside as dead events, so that no later event of their aggregate
+// passes them. An event's turn is its place in the store, so the appends of a batch are cut wherever a dead event has
+// to come between two events.
+
+// A message whose content names no aggregate may still have a key. That is the aggregate's id if it is so for the
+// source's other messages, and those also tell the type.
+void MessageSink::name_aggregates_by_keys(std::span<const brokers::Message> messages) {
+  for (std::size_t at = events().size(); at-- > 0;)
+    if (events()[at].aggregate_id == messages[message_index_of_event_[at]].key) {
+      type_of_keys_ = events()[at].aggregate_type;
+      break;
+    }
+  for (BatchRefusal& refusal : refusals_) {
+    auto& [type, id] = refusal.aggregate;
+    if (id.empty()) id = fitted(brokers::as_text(messages[refusal.message].key));
+    if (type.empty()) type = type_of_keys_;
+  }
+}
+
+void MessageSink::plan_transactions() {
+  for (const BatchRefusal& refusal : refusals_)
+    if (refusal.has_aggregate() && refusal.events_before > 0) ends_transaction_[refusal.events_before - 1] = true;
+  if (options_.inbox.empty()) mark_possible_conflicts();
+  blocks_followers_ = sets_followers_aside();
+  if (blocks_followers_) find_blocked_aggregates();
+}
+
+// A store inserts the events behind a conflict all the same, and tells of it only after the commit. So a transaction
+// ends at each event that has followers, and whose number is taken by other content.
+void MessageSink::mark_possible_conflicts() {
+  std::vector<std::size_t> places = events_with_followers(events());
+  // A row whose number is only its key gets a suffix instead. The home of a chosen number has a plus sign.
+  std::erase_if(places, [&](std::size_t at) {
+    const std::string_view home = row_origins_.empty() ? std::string_view{} : row_origins_[at].table_epoch;
+    return !home.empty() && home.find('+') == std::string_view::npos;
+  });
+  if (places.empty()) return;
+  std::vector<std::string> numbers;
+  for (const std::size_t at : places) numbers.push_back(events()[at].event_no);
+  std::vector<Event> stored;
+  retry_store_call([&] { stored = undecorated_store_.services().find_all(numbers); });
+  std::unordered_map<std::string_view, const EventContent*> holders(events().size());
+  for (const Event& event : stored) holders.try_emplace(event.event_no, &event);
+  for (const NewEvent& event : events()) holders.try_emplace(event.event_no, &event);
+  for (const std::size_t at : places)
+    if (const EventContent* holder = holders.at(events()[at].event_no);
+        holder != &events()[at] && may_conflict(*holder, events()[at]))
+      ends_transaction_[at] = true;
+}
+
+/// Returns whether the store's rules want later events to wait for a dead one, which alone would not make them wait.
+bool MessageSink::sets_followers_aside() {
+  if (!is_durable() || (store_asked_at_ && steady_time() - *store_asked_at_ < kStoreAnswerLifetime))
+    return sets_followers_aside_;
+  sets_followers_aside_ = !options_.inbox.empty() || undecorated_store_.store_traits().has_existing_table;
+  try {
+    retry_store_call([&] {
+      sets_followers_aside_ =
+          (sets_followers_aside_ || !notes::kSubscriptions.read(undecorated_store_).empty()) &&
+          detail::dead_event_blocks(read_rules(undecorated_store_), undecorated_store_.store_traits());
+    });
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied) throw;  // An account that may only append events can still consume.
+  }
+  store_asked_at_ = steady_time();
+  may_have_unreadable_ = true;
+  return sets_followers_aside_;
+}
+
+/// Returns whether a message of this aggregate, or of any, is kept as dead under a lower id.
+bool MessageSink::has_unreadable_before(const std::optional<AggregateName>& aggregate, std::int64_t id) {
+  EventFilter filter;
+  filter.statuses = {Status::failed};
+  filter.event_type = kUnreadableType;
+  if (aggregate) std::tie(filter.aggregate_type, filter.aggregate_id) = *aggregate;
+  std::vector<Event> first;
+  retry_store_call([&] { first = undecorated_store_.query(filter, {.limit = 1, .after_id = {}, .payloads = false}); });
+  return !first.empty() && first.front().id < id;
+}
+
+// The store is asked for each batch, since an operator may have read or cancelled the dead events meanwhile.
+void MessageSink::find_blocked_aggregates() {
+  for (const BatchRefusal& refusal : refusals_) block_aggregate_of(refusal);
+  may_have_unreadable_ = may_have_unreadable_ && has_unreadable_before(std::nullopt);
+  if (!may_have_unreadable_) return;
+  std::set<AggregateName> aggregates;
+  for (const NewEvent& event : events()) aggregates.emplace(event.aggregate_type, event.aggregate_id);
+  for (const AggregateName& aggregate : aggregates)
+    if (has_unreadable_before(aggregate)) first_blocked_event_[aggregate] = 0;
+}
+
+void MessageSink::block_aggregate_of(const Refusal& refusal) {
+  if (!blocks_followers_ || !refusal.has_aggregate()) return;
+  std::size_t& first = first_blocked_event_.try_emplace(refusal.aggregate, SIZE_MAX).first->second;
+  first = std::min(first, refusal.events_before);
+}
+
+bool MessageSink::is_blocked(std::size_t at) const {
+  if (first_blocked_event_.empty()) return false;
+  const auto first = first_blocked_event_.find({events()[at].aggregate_type, events()[at].aggregate_id});
+  return first != first_blocked_event_.end() && first->second <= at;
+}
+
+void MessageSink::refuse_event(std::size_t at, std::string reason) {
+  const auto place = std::ranges::upper_bound(refusals_, at, {}, &Refusal::events_before);
+  block_aggregate_of(
+      *refusals_.insert(place, {refusal_of(events()[at], std::move(reason), at), message_index_of_event_[at]}));
+}
+
+/// A message's first refusal gets the dead events that hold the message, and each further one a placeholder.
+std::vector<NewEvent> MessageSink::dead_events_for(std::size_t refusal) const {
+  const BatchRefusal& refused = refusals_[refusal];
+  const auto first = std::ranges::lower_bound(refusals_, refused.message, {}, &BatchRefusal::message);
+  const std::size_t record = refusal - static_cast<std::size_t>(first - refusals_.begin());
+  const brokers::Message message = message_at_(refused.message);
+  const std::string number =
+      dead_message_number(source(), message.position.empty() ? fallback_event_number(refused.message)
+                                                             : message.topic + ' ' + message.position);
+  std::vector<NewEvent> parts = record == 0 ? dead_events_holding_message(message, source(), number, limits_)
+                                            : std::vector{placeholder_for_record(number, record)};
+  if (refused.has_aggregate()) std::tie(parts.front().aggregate_type, parts.front().aggregate_id) = refused.aggregate;
+  return parts;
+}
+
+/// Stores the refusals that come before this event, once the events before it are stored.
+void MessageSink::store_refusals_before(std::size_t event) {
+  std::vector<NewEvent> dead;
+  std::vector<std::string> reasons;
+  std::vector<std::size_t> messages;
+  std::size_t refused = 0;
+  std::size_t at = stored_refusals_;
+  for (; at < refusals_.size() && refusals_[at].events_before <= event; ++at) {
+    for (NewEvent& part : dead_events_for(at)) dead.push_back(std::move(part));
+    reasons.resize(dead.size(), refusals_[at].reason);
+    messages.resize(dead.size(), refusals_[at].message);
+    if (at == 0 || refusals_[at - 1].message != refusals_[at].message) ++refused;
+  }
+  messages.push_back(std::min(event < events().size() ? message_index_of_event_[event] : message_count_,
+                              at < refusals_.size() ? refusals_[at].message : message_count_));
+  stored_messages_ = messages.front();
+  stored_refusals_ = at;
+  if (dead.empty()) return;
+  const std::string fate = is_durable() ? " kept as dead; " + dead[0].event_no : " gave no event";
+  const std::string hint = reasons[0] == kBehindUnreadable ? "" : descriptor_.unreadable_message_hint;
+  if (refused != 0) log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + hint);
+  write_dead(dead, reasons, std::span(messages).subspan(1));
+  may_have_unreadable_ = true;
+  counts_.dead += refused;
+}
+
+/// `next_messages` has for each dead event the message of whatever is stored after it. `stored_messages_` thus never
+/// passes a message of which a part is missing.
+void MessageSink::write_dead(std::span<const NewEvent> dead, std::span<const std::string> reasons,
+                             std::span<const std::size_t> next_messages) {
+  const auto write = [&] {
+    is_durable() ? undecorated_store_.services().append_dead(dead, reasons) : store_blocking_placeholders(dead);
+  };
+  if (!try_write(dead, write)) {
+    const std::size_t half = dead.size() / 2;
+    write_dead(dead.first(half), reasons.first(half), next_messages.first(half));
+    write_dead(dead.subspan(half), reasons.subspan(half), next_messages.subspan(half));
+  }
+  stored_messages_ = next_messages.back();
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// This part stores the rows from a database's log as events. Rows are stored in the order of the
+// log. That includes a row that can't be sent, so that it holds back the later events of its aggregate.
+//
+// store() splits a batch into runs of rows of the same RowKind, and stores each run as a batch of its own:
+// - `event`: the rows are appended as events.
+// - `deleted_when_due`: the events are stored, and cancelled at once.
+// - `oversized`: one at a time, the row's own event is stored as dead. If that fails, it is treated as unreadable.
+// - `unreadable`: the row is wrapped in a dead event, like a broker's message that gives no event.
+
+void MessageSink::store(std::span<LogEvent> rows) {
+  prepared_rows_.clear();
+  prepared_rows_.reserve(rows.size());
+  for (LogEvent& row : rows) prepared_rows_.push_back(prepare_event(row, limits_));
+  const auto row_kind_of = [&](std::size_t at) {
+    if (prepared_rows_[at].event) return rows[at].flaw.empty() ? RowKind::event : RowKind::deleted_when_due;
+    return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowKind::oversized : RowKind::unreadable;
+  };
+  for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
+    const RowKind row_kind = row_kind_of(first);
+    if (row_kind == RowKind::oversized && store_oversized_as_dead(rows[first], prepared_rows_[first].refusal_reason))
+      continue;
+    while (end < rows.size() && row_kind != RowKind::oversized && row_kind_of(end) == row_kind) ++end;
+    const std::span<LogEvent> alike = rows.subspan(first, end - first);
+    begin_rows(alike);
+    if (row_kind == RowKind::deleted_when_due) {
+      store_deleted_rows_as_cancelled(alike, std::span(prepared_rows_).subspan(first, alike.size()));
+      continue;
+    }
+    for (std::size_t at = first; at < end; ++at)
+      if (row_kind == RowKind::event)
+        add_row(prepared_rows_[at]);
+      else
+        add_content({{}, {refusal_of(rows[at].event, std::move(prepared_rows_[at].refusal_reason))}});
+    store_batch();
+  }
+}
+
+/// Begins a batch for these rows, and says how to turn one of them into a message, should it have to be kept as dead.
+void MessageSink::begin_rows(std::span<LogEvent> rows) {
+  begin_batch([this, rows](std::size_t at) {
+    LogEvent row = rows[at];
+    // The event of a valid row has been moved into the batch.
+    if (!events().empty()) row.event = events()[at];
+    return message_of_row(std::move(row));
+  });
+  for (const LogEvent& row : rows) row_origins_.push_back(origin_of_row(row));
+}
+
+void MessageSink::add_row(PreparedRow& row) {
+  add_event(*std::move(row.event), PathDependentFields::none);
+  ++message_count_;
+}
+
+// Stores the events of deleted rows as cancelled, so that they are counted, and an operator can still send them.
+void MessageSink::store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std::span<PreparedRow> prepared) {
+  log_(LogLevel::warning, "cancelled " + counted(rows.size(), "delayed event") + "; " +
+                              shown_number(prepared.front().event->get().event_no) + ": " + LogRow::kGone);
+  if (!options_.inbox.empty()) return;
+  // One at a time, because a store that is full of them would never have room for the rest.
+  for (std::size_t at = 0; at < rows.size(); ++at) {
+    begin_rows(rows.subspan(at, 1));
+    add_row(prepared[at]);
+    // The event must not be due, or a relay could send it before it is cancelled.
+    batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDueDelay; });
+    store_batch(/*may_pass=*/true);
+    if (!refusals_.empty()) continue;
+    EventFilter filter;
+    filter.statuses = {Status::pending};
+    filter.event_no = events().front().event_no;
+    retry_store_call([&] { (void)undecorated_store_.cancel(filter, LogRow::kGone, 1); });
+  }
+}
+
+/// Stores the row's own event as dead, so that it can be sent from its place. Returns false if that can't be done.
+bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string& refusal) {
+  const StoreTraits traits = undecorated_store_.store_traits();
+  Limits wider = limits_;
+  wider.max_payload_bytes = traits.file.empty() ? kMaxDeadPayloadBytesOnServer : kMaxDeadPayloadBytesInFile;
+  if (!is_durable() || traits.has_existing_table || !options_.inbox.empty() || !row.flaw.empty()) return false;
+  if (sets_followers_aside() && has_unreadable_before(AggregateName{row.event.aggregate_type, row.event.aggregate_id}))
+    return false;
+  detail::CheckedBatch alone;
+  try {
+    alone.add({NewEvent(row.event), wider});
+  } catch (const InvalidEvent&) {
+    return false;
+  }
+  const detail::CheckedBatch::Proof proof(alone);
+  const NewEvent& event = alone.events().front();
+  const RowOrigin origin = origin_of_row(row);
+  const std::string reason = refusal + oversized_reason_suffix(source());
+  std::optional<Event> stored;
+  retry_store_call([&] {
+    const auto lock = event_number_assigner().lock();
+    event_number_assigner().assign(alone, 0, {&origin, 1});
+    undecorated_store_.services().append_dead(alone.events(), {&reason, 1});
+    stored = undecorated_store_.find(event.event_no);
+  });
+  if (!stored || !content_difference(*stored, event).empty()) return false;
+  if (is_dead(*stored)) log_(LogLevel::warning, "1 message kept as dead; " + reason);
+  ++(is_dead(*stored) ? counts_.dead : counts_.repeated);
+  return true;
+}
+
+// A store in memory takes no dead events, and the log still has their rows. A placeholder that is never due is stored
+// for each, so that the later events of its aggregate wait. It must at no moment look like a scheduled event, which
+// holds up nothing (is_scheduled()). So it is appended as if created at its due time, and then becomes one that was
+// tried, since `check` would take a creation in the future for a wrong clock.
+void MessageSink::store_blocking_placeholders(std::span<const NewEvent> dead) {
+  if (!undecorated_store_.store_traits().is_in_memory) return;
+  const Timestamp now = undecorated_store_.now();
+  const auto mark_as_tried = [now](Event& event) {
+    event.last_publish_time = event.create_time = now;
+    return true;
+  };
+  for (NewEvent event : dead) {
+    if (event.aggregate_type == kDeadMessageAggregateType) continue;
+    event.event_payload = "0";
+    event.create_time = event.next_retry_time = now + kNeverDueDelay;
+    const AppendResult result = undecorated_store_.append({&event, 1}).front();
+    if (result.status != AppendStatus::inserted) continue;
+    if (on_inserted_) on_inserted_(result.id);
+    EventFilter filter;
+    filter.ids = {result.id};
+    (void)undecorated_store_.change(filter, {.kind = EventChange::Kind::correct_times, .correct = mark_as_tried}, 1);
+  }
+}
+
+// Returns whether rows with equal keys can get distinct numbers (RowEventNumberAssigner). That does not work in a table
+// that Waybill has not created, which may have no room for a suffix or a header.
+bool MessageSink::may_change_event_numbers() const {
+  const auto has_home = [](const RowOrigin& origin) { return !origin.table_epoch.empty(); };
+  return std::ranges::any_of(row_origins_, has_home) && !undecorated_store_.store_traits().has_existing_table;
+}
+
+RowEventNumberAssigner& MessageSink::event_number_assigner() {
+  return event_number_assigner_ ? *event_number_assigner_ : event_number_assigner_.emplace(undecorated_store_);
+}
+
+std::vector<AppendResult> MessageSink::append_rows(std::size_t first, std::size_t count) {
+  const auto part = events().subspan(first, count);
+  const auto origins = std::span(row_origins_).subspan(first, count);
+  const auto lock = event_number_assigner().lock();
+  const std::vector<bool> was_free = event_number_assigner().assign(batch_, first, origins);
+  std::vector<AppendResult> results = store_->append(part);
+  for (std::size_t at = 0; at < count; ++at) {
+    if (!was_free[at] || results[at].status == AppendStatus::inserted) continue;
+    // Another process has taken the number meanwhile.
+    event_number_assigner().assign(batch_, first + at, origins.subspan(at, 1));
+    results[at] = store_->append(part.subspan(at, 1)).front();
+  }
+  return results;
 }
 
 }  // namespace waybill::input

@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/store_services.hpp"
 #include "sources/log_rows.hpp"
 #include "sources/row_event_number_assigner.hpp"
 #include "sources/source_kind.hpp"
-#include "core/internal/store_services.hpp"
 
 namespace waybill::input {
 

@@ -3,10 +3,10 @@
 
 #include <thread>
 
+#include "core/internal/periodic_task.hpp"
 #include "sources/log_rows.hpp"
 #include "sources/message_sink.hpp"
 #include "sources/unreadable.hpp"
-#include "core/internal/periodic_task.hpp"
 
 namespace waybill {
 namespace {

@@ -13,12 +13,12 @@
 #include <deque>
 #include <unordered_map>
 
+#include "core/internal/fitted.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/long_texts.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/text.hpp"
-#include "core/internal/fitted.hpp"
 #include "waybill/origin.hpp"
 
 namespace waybill::input {

@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
-#include "waybill/change_log.hpp"
 #include "core/internal/checked_event.hpp"
+#include "waybill/change_log.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::input {

@@ -12,12 +12,12 @@
 #include <array>
 #include <utility>
 
-#include "waybill/binary_body.hpp"
 #include "core/internal/fitted.hpp"
-#include "waybill/json.hpp"
-#include "waybill/new_event.hpp"
 #include "core/internal/quoting.hpp"
 #include "transports/internal/spelling.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/json.hpp"
+#include "waybill/new_event.hpp"
 #include "waybill/transports/message_mapping.hpp"
 #include "waybill/url.hpp"
 

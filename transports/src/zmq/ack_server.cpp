@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "core/internal/error_marks.hpp"
+#include "core/internal/memory_budget.hpp"
 #include "core/internal/threads.hpp"
 #include "waybill/error.hpp"
-#include "core/internal/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -6,8 +6,8 @@
 #include <array>
 #include <sstream>
 
-#include "waybill/error.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/error.hpp"
 #include "waybill/transports/curve_keys.hpp"
 
 namespace waybill::transports {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/internal/threads.hpp"
 #include "core/internal/memory_budget.hpp"
+#include "core/internal/threads.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "waybill/binary_body.hpp"
-#include "waybill/codec.hpp"
 #include "core/internal/long_texts.hpp"
+#include "core/internal/memory_budget.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/threads.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/codec.hpp"
 #include "waybill/error.hpp"
-#include "core/internal/memory_budget.hpp"
 
 namespace waybill::transports {
 namespace {

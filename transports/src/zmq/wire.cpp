@@ -6,11 +6,11 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 
-#include "waybill/binary_body.hpp"
-#include "waybill/codec.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/json_members.hpp"
 #include "core/internal/per_thread.hpp"
+#include "waybill/binary_body.hpp"
+#include "waybill/codec.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "features/adopted/adopted_filters.hpp"
 
+#include "core/internal/fitted.hpp"
 #include "features/adopted/adopted_columns.hpp"
 #include "sql/dialect.hpp"
 #include "sql/schema/schema.hpp"
-#include "core/internal/fitted.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -5,8 +5,8 @@
 // subscriptions. But a filter that was merely edited must keep its state. `init` tells the cases apart by whether the
 // filters have a row in common.
 
-#include "sql/schema/table_facts.hpp"
 #include "core/internal/notes.hpp"
+#include "sql/schema/table_facts.hpp"
 #include "waybill/finding.hpp"
 #include "waybill/table_model.hpp"
 

@@ -10,9 +10,9 @@
 
 #include <cstdlib>
 
+#include "core/internal/notes.hpp"
 #include "features/adopted/adopted_columns.hpp"
 #include "features/backup/backups.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::backends {
 namespace {

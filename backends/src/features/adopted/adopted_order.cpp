@@ -3,8 +3,8 @@
 
 #include "features/adopted/adopted_order.hpp"
 
-#include "sql/schema/drift.hpp"
 #include "core/internal/text.hpp"
+#include "sql/schema/drift.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -5,6 +5,7 @@
 // column (adopted_copies.hpp). A "layout" is a built-in mapping for the outbox of another product, which may have
 // several. Metadata entries ("notes") record which table each delivery table serves, so that no two tables share one.
 
+#include "core/internal/notes.hpp"
 #include "features/adopted/adopted_delivery_key.hpp"
 #include "features/adopted/adopted_filters.hpp"
 #include "features/adopted/adopted_key_reuse.hpp"
@@ -14,7 +15,6 @@
 #include "sql/schema/init_script.hpp"
 #include "sql/schema/schema.hpp"
 #include "sql/times/zone_question.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::backends {
 namespace {

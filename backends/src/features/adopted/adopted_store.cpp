@@ -6,6 +6,7 @@
 // copies_ is set, and table_ is a table of copies that a trigger fills. The statements named adopted_… are in
 // adopted.sql. In them `t` is table_ and `d` the delivery table; adopted_sql.cpp and adopted_keys.cpp explain the
 // placeholders, such as {link}, which joins the two.
+
 #include "features/adopted/adopted_store.hpp"
 
 #include <algorithm>
@@ -13,12 +14,14 @@
 #include <limits>
 
 #include "features/adopted/adopted_columns.hpp"
+#include "features/adopted/adopted_filters.hpp"
+#include "features/adopted/adopted_key_reuse.hpp"
 #include "features/adopted/adopted_order.hpp"
 #include "sql/claim/repetitions.hpp"
+#include "sql/counters.hpp"
 #include "sql/event_row.hpp"
 #include "sql/findings.hpp"
 #include "sql/owed_events.hpp"
-#include "features/subscriptions/subscription_tables.hpp"
 #include "sql/referenced_rows.hpp"
 #include "sql/removal_scope.hpp"
 
@@ -54,6 +57,13 @@ bool has_undiscoverable_rows(Statements& statements, const AdoptedTable& table) 
       statements.prepare(table.render(expand_placeholders(statements.text("adopted_bad_rows"), {{"flaw", "NULL"}})));
   return first_text(query->add(kRowsValidatedAtStart)).has_value();
 }
+
+constexpr std::size_t kMinRegistrationChunk = 1000;
+constexpr std::size_t kMaxRegistrationChunk = 10000;
+/// A delivered event keeps its delivery row this long, so that a relay can still look up the outcome of a COMMIT whose
+/// answer was lost, or find the next event of its aggregate.
+constexpr std::chrono::seconds kDeliveredRowRetention{5};
+constexpr std::size_t kMaxRowsPerCleanup = 5000;
 
 }  // namespace
 
@@ -406,6 +416,294 @@ std::vector<MissingPart> AdoptedStore::needed(std::vector<MissingPart> parts) co
            !part.table.starts_with("waybill_subscription");
   });
   return parts;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Registers the rows of an existing (adopted) table, and removes them from the delivery table when they are done.
+//
+// An existing table lacks the columns for leases and retries. So before a row can be claimed, it is "registered": it
+// gets a row in Waybill's delivery table, which holds that state. A full search for unregistered rows reads all pending
+// rows, so it is paced. Between full searches, a table whose key is the event id is searched only above the highest
+// known key.
+//
+// The statements named adopted_… are in adopted.sql. The "highest known key" is highest_registered_key_. A delivery row
+// is "replaced" if its key now belongs to another row, or if its row was set to pending again after its success. It is
+// deleted then, so that the row is registered as a new event.
+
+// Registers new rows before a claim, by a full search if one is due or a backlog is left, and otherwise by a search
+// above the highest known key. Returns true if unregistered rows may remain. If another connection is registering rows,
+// it waits for that only if `waits` is set.
+bool AdoptedStore::register_before_claim(const ClaimRequest& request, bool waits) {
+  was_registration_locked_ = false;
+  const bool is_resting = !full_scan_pacer_.is_due();
+  // A backlog is registered further only when claims run short, since each search walks the registered rows.
+  if (!is_backlog_registered_ && is_resting && was_last_claim_full_) return true;
+  if (!is_backlog_registered_ || !is_resting) return lock_registration(waits) && scan_all_and_register(request);
+  if (!table_.key_is_id()) return false;
+  const std::int64_t newest = newest_key();
+  // An unsigned key of 2^63 or more is negative here, so a change of sign counts as a new key too.
+  if ((newest <= highest_registered_key_ && (newest < 0) == (highest_registered_key_ < 0)) || !lock_registration(waits))
+    return false;
+  // A row with a lower key that was committed late may have to go before the new one, and only a full search finds it.
+  if (request.ordering == Ordering::aggregate) return scan_all_and_register(request);
+  is_backlog_registered_ = register_rows(request.lease, registration_chunk_rows_,
+                                         {.after_key = highest_registered_key_}) < registration_chunk_rows_;
+  if (is_backlog_registered_) highest_registered_key_ = newest;
+  return !is_backlog_registered_;
+}
+
+// Registers rows without claiming them, and returns true if it should be called again. The caller paces itself, so this
+// always does a full search. After a result of false the caller may sleep until the next commit. So the check for
+// replaced rows may be put off only while a backlog is being registered, and the result is then true.
+bool AdoptedStore::discover_new_rows(bool waits) {
+  if (waits || is_backlog_registered_) replaced_row_check_pacer_.make_due();
+  const bool compares = replaced_row_check_pacer_.is_due();
+  registration_chunk_rows_ = kMaxRegistrationChunk;
+  const bool more = lock_registration(waits) && (scan_all_and_register({}) || !compares);
+  // Claims report dead events, but a connection that serves subscriptions or `retry` makes none.
+  for (const Event& event : std::exchange(unreported_dead_events_, {}))
+    if (log_) log_(LogLevel::warning, event.event_no + " is dead: " + event.fail_reason.value_or(""));
+  return more;
+}
+
+// Takes the lock for registering rows, if one is needed, and returns false if another connection holds it. Only one
+// connection at a time may register rows where the delivery table assigns the ids (they must follow the order of the
+// rows), where KeyReuseDetector tracks the keys, or where rows are copied (each must be copied once).
+bool AdoptedStore::lock_registration(bool waits) {
+  if (table_.key_is_id() && !table_.is_numbered_by_key() && !copies_) return true;
+  was_registration_locked_ =
+      !lock_metadata_entry(source_table_entry(rows_.driver(), table_.model().delivery_table).name, waits);
+  return !was_registration_locked_;
+}
+
+// Does a full search, and registers one chunk of rows. Returns true if unregistered rows may remain.
+bool AdoptedStore::scan_all_and_register(const ClaimRequest& request) {
+  full_scan_pacer_.begin();
+  const std::size_t usual_chunk = std::max(kMinRegistrationChunk, 4 * request.limit);
+  if (registration_chunk_rows_ == 0) registration_chunk_rows_ = usual_chunk;
+  if (copies_) copies_->copy_rows_unless_triggered();
+  delete_obsolete_deliveries();
+  // Read before the search, so that rows committed during the search count as new afterwards.
+  const std::int64_t newest = table_.key_is_id() ? newest_key() : 0;
+  const KeyRange range{.last = is_backlog_registered_ ? std::nullopt : last_key_of_next_chunk()};
+  const bool compares = replaced_row_check_pacer_.is_due();
+  if (compares) delete_replaced_deliveries(range);
+  is_backlog_registered_ =
+      register_rows(request.lease, registration_chunk_rows_, range) < registration_chunk_rows_ && !range.last;
+  full_scan_pacer_.end();
+  if (!is_backlog_registered_) {
+    registration_chunk_rows_ = std::min(kMaxRegistrationChunk, 2 * registration_chunk_rows_);
+    return true;
+  }
+  may_have_missed_rows_ = may_have_missed_rows_ && !compares;
+  highest_registered_key_ = newest;
+  registration_chunk_rows_ = usual_chunk;
+  return false;
+}
+
+// Without an upper bound, each search would read and sort the whole backlog to get one chunk of it.
+std::optional<std::int64_t> AdoptedStore::last_key_of_next_chunk() {
+  if (!table_.key_is_id()) return std::nullopt;
+  const std::int64_t lowest = traits().signed_ids ? std::numeric_limits<std::int64_t>::min() : 0;
+  const std::int64_t registered = first_integer(named_statement("adopted_highest_id")).value_or(lowest);
+  return first_integer(add_key(named_statement("adopted_pending_key"), registered).add(registration_chunk_rows_ - 1));
+}
+
+Statement& AdoptedStore::bind_upper_key_bound(Statement& statement, const KeyRange& range) const {
+  if (!table_.key_is_id()) return statement;
+  // For unsigned keys, -1 is the highest value.
+  return add_key(statement, range.last.value_or(traits().signed_ids ? std::numeric_limits<std::int64_t>::max() : -1));
+}
+
+std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRange range) {
+  std::optional<KeyReuseDetector> reuse;
+  if (table_.is_numbered_by_key())
+    reuse.emplace(rows_, table_, [this](std::string_view name) -> Statement& { return named_statement(name); });
+  const bool is_reused = reuse && reuse->detect_reused_keys(now());
+  if (is_reused) {
+    // Rows with lower keys are new, too, and come first.
+    delete_replaced_deliveries(range);
+    range.after_key.reset();
+  }
+  Statement& insert =
+      named_statement(range.after_key ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
+  const std::size_t found =
+      (range.after_key ? add_key(insert, *range.after_key) : bind_upper_key_bound(insert, range)).add(most).run();
+  if (reuse && (is_reused || found != 0)) reuse->record_highest_row();
+  if (found == 0) return 0;
+  for (Event& event : mark_invalid_rows_dead()) unreported_dead_events_.push_back(std::move(event));
+  return found;
+}
+
+// This search reads every unfinished row, so it has its own pause, which ordered claims do not shorten. An event in
+// progress is kept until it is settled, because its holder's token could match the event that replaces it.
+void AdoptedStore::delete_replaced_deliveries(const KeyRange& range) {
+  replaced_row_check_pacer_.begin();
+  const std::vector<std::int64_t> ids = lock_and_delete_deliveries([&] {
+    return integers(bind_upper_key_bound(named_statement("adopted_replaced"), range).add(kMaxRegistrationChunk));
+  });
+  note_changed(*this, ids);
+  if (ids.size() != kMaxRegistrationChunk) replaced_row_check_pacer_.end();
+}
+
+// Marks the rows that are not valid events as dead, and returns them. The statement that registered or refreshed them
+// has given them a special status, by which adopted_flawed finds them.
+std::vector<Event> AdoptedStore::mark_invalid_rows_dead() {
+  if (!table_.may_have_invalid_rows()) return {};
+  std::vector<Event> dead = rows_of(named_statement("adopted_flawed"), read_dead_event);
+  if (dead.empty()) return dead;
+  const std::vector<std::int64_t> ids = ids_of(dead);
+  in_parts(ids, [&](auto part) {
+    rows_.get_list(query_text("adopted_give_up"), part.size()).add_now().add_list(part).run();
+  });
+  const std::size_t told = unreported_dead_events_.size();
+  show(ids);
+  unreported_dead_events_.resize(told);  // If the table also refuses the row, the event is still reported once.
+  return dead;
+}
+
+/// Removes the delivery rows that are no longer needed:
+/// - adopted_done finds the events that were delivered a while ago.
+/// - adopted_stale finds waiting, dead and cancelled events whose row is gone or was finished by hand, and dead and
+///   cancelled ones whose row was set to pending again.
+/// - adopted_given_back finds the rows that another sender had in progress and has let go of.
+void AdoptedStore::delete_obsolete_deliveries() {
+  // Where the key is not the id, an event's id exists only in its delivery row. Subscriptions refer to that id, so the
+  // row must stay while one of them still needs the event.
+  const bool is_needed = !table_.key_is_id() && has_subscriptions(rows_, traits().name);
+  const auto tidied = [&](std::string_view name, std::string_view id) -> Statement& {
+    return get_with_unneeded_condition(rows_, query_text(name),
+                                       is_needed ? table_.render(not_needed_condition(*this, id)) : "");
+  };
+  const Timestamp done_before = now() - kDeliveredRowRetention;
+  const auto search = [&] {
+    std::vector<std::int64_t> ids =
+        integers(tidied("adopted_done", "{delivery}.id").add(done_before, kMaxRowsPerCleanup));
+    for (const std::int64_t id : integers(tidied("adopted_stale", "d.id").add(kMaxRowsPerCleanup))) ids.push_back(id);
+    return ids;
+  };
+  if (!table_.model().status.in_progress.empty())
+    lock_and_delete_deliveries([&] { return integers(named_statement("adopted_given_back")); });
+  // While the subscriptions' note is locked, no replay can queue an event that is about to be forgotten.
+  if (!is_needed || (!search().empty() && lock_metadata_entry(note_name(*this, kSubscriptionsNote), false)))
+    lock_and_delete_deliveries(search);
+}
+
+// On a server, another relay may have replaced or claimed a delivery row since the search saw it. So the rows are
+// locked, without waiting, and searched for again.
+std::vector<std::int64_t> AdoptedStore::lock_and_delete_deliveries(
+    const std::function<std::vector<std::int64_t>()>& search) {
+  std::vector<std::int64_t> ids = search();
+  if (const std::string_view lockable = rows_.driver().text("lockable_rows"); !lockable.empty() && !ids.empty()) {
+    std::set<std::int64_t> locked;
+    in_parts(ids, [&](auto part) {
+      for (const std::int64_t id : integers(rows_.get_list(lockable, part.size()).add_list(part))) locked.insert(id);
+    });
+    ids = search();
+    std::erase_if(ids, [&](std::int64_t id) { return !locked.contains(id); });
+  }
+  delete_delivery_rows(ids);
+  return ids;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Writes the delivery state of events back to the rows of an existing (adopted) table, which the code calls "showing"
+// it.
+//
+// The table's constraints or triggers may refuse that UPDATE, or silently ignore it. A row that stayed pending would be
+// delivered again and again. So after a refusal the rows are updated one by one, and the event of a refused row is
+// recorded as dead in the delivery table.
+
+Event AdoptedStore::read_dead_event(const Statement& row) {
+  Event event;
+  event.id = row.integer(0);
+  event.event_no = row.text(1);
+  event.event_type = row.text(2);
+  event.publish_channel = row.text(3);
+  event.topic = row.optional_text(4);
+  event.fail_reason = row.optional_text(5);
+  event.publish_status = Status::failed;
+  return event;
+}
+
+void AdoptedStore::write_back_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
+  std::vector<std::int64_t> ids;
+  for (std::size_t at = 0; at < settlements.size(); ++at)
+    if (statuses[at] == SettleStatus::applied) ids.push_back(settlements[at].token.id);
+  (void)write_back_or_mark_dead(ids, true);
+}
+
+// Writes the state of these events to their rows, and returns the ids of those whose UPDATE raised a refusal. It tries
+// one statement for all rows first. If a refusal rolls back the whole transaction, the error is passed on, and
+// writes_back_row_by_row_ makes the next call go row by row from the start. With `are_settled`, it also checks that the
+// rows of delivered events are really finished now.
+std::vector<std::int64_t> AdoptedStore::write_back_or_mark_dead(std::span<const std::int64_t> ids, bool are_settled) {
+  std::vector<std::int64_t> refused;
+  bool singly = writes_back_row_by_row_;
+  try {
+    if (!singly && rows_.run_for_ids(query_text("adopted_show"), ids) == ids.size()) return refused;
+  } catch (const StorageError& error) {
+    if (!is_refusal(error)) throw;
+    writes_back_row_by_row_ = !is_in_transaction();
+    if (writes_back_row_by_row_) throw;
+    singly = true;
+  }
+  if (singly)
+    for (const std::int64_t id : ids)
+      if (const std::optional<std::string> why = try_write_back(id)) {
+        mark_refused_row_dead(id, *why);
+        refused.push_back(id);
+      }
+  // The user may remove the cause of a refusal before the event is retried, so it is not remembered beyond this call.
+  std::erase_if(refusal_reasons_, [&](const auto& one) { return is_among(ids, one.first.first); });
+  if (!are_settled) return refused;
+  // A conflict clause or a trigger may silently ignore the change. Such a row would be delivered again and again.
+  const auto unshown = [&](std::span<const std::int64_t> part) {
+    return integers(rows_.get_list(query_text("adopted_unshown"), part.size()).add_list(part));
+  };
+  in_parts(ids, [&](auto part) {
+    for (const std::int64_t id : unshown(part)) {
+      // The row may have been deleted before the UPDATE and inserted again since, so it gets a second one.
+      const std::optional<std::string> why = try_write_back(id);
+      if (why || !unshown({&id, 1}).empty())
+        mark_refused_row_dead(id,
+                              why.value_or("the UPDATE had no effect; see the table's triggers and conflict clauses"));
+    }
+  });
+  may_have_missed_rows_ = true;  // A row that took no change may have been replaced while its event was under way.
+  return refused;
+}
+
+// Writes one event's state to its row, and returns the database's reason if it refuses that. A refusal that rolls back
+// the transaction is thrown instead, and remembered by the id and by a number for the state (adopted_state). When the
+// transaction is repeated, the same attempt then gets that reason without running the UPDATE again.
+std::optional<std::string> AdoptedStore::try_write_back(std::int64_t id) {
+  const std::array one{id};
+  const std::pair attempt{id, first_integer(named_statement("adopted_state").add_id(id)).value_or(0)};
+  if (const auto known = refusal_reasons_.find(attempt); known != refusal_reasons_.end()) return known->second;
+  try {
+    rows_.run_for_ids(query_text("adopted_show"), one);
+    return std::nullopt;
+  } catch (const StorageError& error) {
+    if (!is_refusal(error)) throw;
+    if (is_in_transaction()) return error.what();
+    refusal_reasons_.emplace(attempt, error.what());
+    throw;
+  }
+}
+
+// Makes the event dead, and tries to write that to its row. If the row refuses this too, or stays pending, the reason
+// gets kRowRefusesUpdatesPrefix. Without it, the pending row would look as if someone had asked for another try.
+void AdoptedStore::mark_refused_row_dead(std::int64_t id, const std::string& why) {
+  const auto give_up = [&](std::string_view front) {
+    const std::string reason = clip_reason(std::string(front) + why);
+    named_statement("adopted_refuse").add_now().add(reason).add_id(id).run();
+  };
+  give_up("the table refuses the new state of the row: ");
+  if (try_write_back(id) || first_integer(named_statement("adopted_still_pending").add_id(id)))
+    give_up(kRowRefusesUpdatesPrefix);
+  for (Event& event : rows_of(named_statement("adopted_given_up").add_id(id), read_dead_event))
+    unreported_dead_events_.push_back(std::move(event));
 }
 
 }  // namespace waybill::backends

@@ -4,11 +4,11 @@
 // Such a table lacks the columns for leases and retries. So each new row is "registered": it gets a row in a table of
 // Waybill's, the delivery table, and is claimed from there. The outcome is then written back to the application's row.
 
+#include "core/internal/ages.hpp"
+#include "core/internal/pacer.hpp"
 #include "features/adopted/adopted_copies.hpp"
 #include "features/adopted/adopted_table.hpp"
 #include "sql/table.hpp"
-#include "core/internal/ages.hpp"
-#include "core/internal/pacer.hpp"
 
 namespace waybill::backends {
 

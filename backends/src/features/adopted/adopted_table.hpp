@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "features/adopted/adopted_columns.hpp"
+#include "features/adopted/column_times.hpp"
 #include "sql/schema/table_facts.hpp"
 #include "sql/table.hpp"
-#include "features/adopted/column_times.hpp"
 #include "waybill/event_repository.hpp"
 #include "waybill/table_model.hpp"
 

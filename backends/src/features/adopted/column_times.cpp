@@ -36,11 +36,6 @@ bool is_zone_configured(const Driver& driver, const TableModel& model) {
   return !model.time_zone.empty() || configured_zone(driver, model) != nullptr;
 }
 
-std::optional<Duration> server_offset(Statements& statements, const std::string& zone) {
-  const std::optional<std::int64_t> seconds = first_integer(statements.named("zone_offset").add(zone));
-  return seconds ? std::optional<Duration>(std::chrono::seconds{*seconds}) : std::nullopt;
-}
-
 StoreTimeFormat::UtcOffsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now) {
   const std::optional<Duration> server = server_offset(statements);
   if (const auto zone = configured_zone(statements.driver(), model)) return {zone->offset_at(now), server, true};

@@ -8,6 +8,7 @@
 #include "sql/dialect.hpp"
 #include "sql/times/store_times.hpp"
 #include "sql/times/time_zone.hpp"
+#include "sql/times/zone_question.hpp"
 #include "waybill/finding.hpp"
 
 namespace waybill::backends {
@@ -17,8 +18,9 @@ namespace waybill::backends {
 [[nodiscard]] std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model);
 /// Returns whether the configuration names a zone for the table, even one that only the server knows.
 [[nodiscard]] bool is_zone_configured(const Driver& driver, const TableModel& model);
-/// Asks a server for the current offset of `zone` (empty: its own). Returns nullopt if it does not know that zone.
-[[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
+/// Throws ZoneNeeded if an existing table's times would be read in the zone of a server that is not in UTC, and
+/// is_zone_settled() does not hold.
+void require_zone_of_table(Statements& statements, const TableModel& model, const std::string& scope);
 /// Returns the offsets for a table of the user's on a server.
 [[nodiscard]] StoreTimeFormat::UtcOffsets offsets_on_server(Statements& statements, const TableModel& model,
                                                             Timestamp now);

@@ -13,8 +13,8 @@
 #include <set>
 #include <system_error>
 
-#include "sql/dialect.hpp"
 #include "core/internal/notes.hpp"
+#include "sql/dialect.hpp"
 
 namespace waybill::backends {
 namespace {

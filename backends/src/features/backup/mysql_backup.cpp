@@ -6,10 +6,10 @@
 
 #include <cstdlib>
 
-#include "features/backup/backups.hpp"
 #include "common/text_lists.hpp"
-#include "mysql/mysql_connection.hpp"
+#include "features/backup/backups.hpp"
 #include "features/backup/remote_dump.hpp"
+#include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {
 namespace {

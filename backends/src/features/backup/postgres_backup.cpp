@@ -5,9 +5,9 @@
 // runs them in a transaction of its own.
 
 #include "common/text_lists.hpp"
+#include "features/backup/remote_dump.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_store.hpp"
-#include "features/backup/remote_dump.hpp"
 #include "waybill_sql_postgres.hpp"
 
 namespace waybill::postgres {

@@ -6,8 +6,8 @@
 #include <fstream>
 #include <set>
 
+#include "core/internal/relay_list.hpp"
 #include "sql/dialect.hpp"
-#include "waybill/relay_list.hpp"
 
 namespace waybill::remote {
 

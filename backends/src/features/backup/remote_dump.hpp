@@ -2,8 +2,8 @@
 // The file format of the backup of a store on a server, shared by MySQL and PostgreSQL. It is a text file with a title
 // line that has the backup's time, lines of SQL, and a last line with a checksum.
 
-#include "features/backup/backups.hpp"
 #include "core/internal/hash.hpp"
+#include "features/backup/backups.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::remote {

@@ -13,12 +13,12 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "core/internal/notes.hpp"
 #include "features/backup/backups.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/sqlite_errors.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::sqlite {
 namespace {

@@ -4,9 +4,9 @@
 #include <map>
 #include <optional>
 
-#include "sql/findings.hpp"
-#include "mysql/mysql_store.hpp"
 #include "core/internal/text.hpp"
+#include "mysql/mysql_store.hpp"
+#include "sql/findings.hpp"
 #include "waybill_sql_mysql.hpp"
 
 namespace waybill::mysql {

@@ -2,16 +2,16 @@
 
 #include <limits>
 
-#include "features/backup/backups.hpp"
-#include "sql/findings.hpp"
-#include "sql/schema/table_facts.hpp"
 #include "common/text_lists.hpp"
+#include "core/internal/notes.hpp"
+#include "features/backup/backups.hpp"
+#include "features/health/mysql_setup.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_schema.hpp"
-#include "features/health/mysql_setup.hpp"
 #include "mysql/mysql_shape.hpp"
 #include "mysql/mysql_store.hpp"
-#include "core/internal/notes.hpp"
+#include "sql/findings.hpp"
+#include "sql/schema/table_facts.hpp"
 #include "waybill/rules.hpp"
 #include "waybill_sql_mysql.hpp"
 

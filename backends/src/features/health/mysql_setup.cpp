@@ -2,9 +2,9 @@
 
 #include "features/health/mysql_setup.hpp"
 
-#include "sql/findings.hpp"
 #include "mysql/mysql_digits.hpp"
 #include "mysql/mysql_store.hpp"
+#include "sql/findings.hpp"
 #include "sql/remote/remote_rights.hpp"
 #include "waybill_sql_mysql.hpp"
 

@@ -4,10 +4,10 @@
 #include "features/health/postgres_diagnose.hpp"
 
 #include "features/backup/backups.hpp"
-#include "sql/findings.hpp"
 #include "postgres/postgres_access.hpp"
 #include "postgres/postgres_shape.hpp"
 #include "postgres/postgres_store.hpp"
+#include "sql/findings.hpp"
 #include "sql/remote/remote_rights.hpp"
 #include "waybill_sql_postgres.hpp"
 

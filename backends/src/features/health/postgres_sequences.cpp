@@ -2,8 +2,8 @@
 // That happens after logical replication, a COPY, or a restore of the rows alone, which all bring ids without advancing
 // the sequence.
 
-#include "sql/sql_template.hpp"
 #include "postgres/postgres_store.hpp"
+#include "sql/sql_template.hpp"
 #include "waybill/error.hpp"
 #include "waybill_sql_postgres.hpp"
 

@@ -6,18 +6,18 @@
 
 #include <filesystem>
 
+#include "core/internal/notes.hpp"
+#include "core/internal/quoting.hpp"
 #include "features/backup/backups.hpp"
-#include "sql/findings.hpp"
 #include "features/backup/sqlite_backup.hpp"
+#include "features/salvage/sqlite_plan.hpp"
+#include "sql/findings.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
-#include "features/salvage/sqlite_plan.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "sqlite/sqlite_types.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <array>
 
-#include "waybill/backends/log.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/text.hpp"
+#include "waybill/backends/log.hpp"
 
 namespace waybill {
 namespace logs {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "sql/schema/table_facts.hpp"
 #include "features/log/read_rows_summary.hpp"
+#include "sql/schema/table_facts.hpp"
 
 namespace waybill::logs {
 

@@ -8,13 +8,14 @@
 
 #include "features/log/log_reader.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/internal/log_advice.hpp"
+#include "core/internal/owner.hpp"
 #include "core/internal/source_notes.hpp"
 #include "core/internal/wording.hpp"
 #include "waybill/limits.hpp"
-#include "core/internal/owner.hpp"
 
 namespace waybill::logs {
 namespace {
@@ -43,6 +44,43 @@ bool is_unique_uuid(std::string_view number) {
   return number.size() == 36 && has(8, "-") && has(13, "-") && has(14, "1467") && has(18, "-") && has(19, "89abAB") &&
          has(23, "-");
 }
+
+/// Keeps only the facts about the tables in `kept`, under the names that those tables have now.
+template <class Fact>
+void keep_entries_of_tables(std::map<std::string, Fact>& facts, LogTables& tables, const std::set<std::string>& kept) {
+  for (auto& [name, fact] : std::exchange(facts, {}))
+    if (const std::string now = tables.current_name_of(name); kept.contains(now)) facts[now] = std::move(fact);
+}
+
+/// A row's create_time may precede its commit by this much, because of a slow transaction or a writer's late clock.
+constexpr Duration kMaxCreateToCommitDelay = std::chrono::minutes{10};
+/// review_tables() runs a query for each table, so the pause between two reviews grows with the number of tables.
+constexpr Duration kMinTableReviewInterval = std::chrono::seconds{5};
+constexpr Duration kReviewPausePerTable = std::chrono::milliseconds{500};
+
+/// Returns the key as a number if it is a single whole number, and otherwise nullopt. The key is in the form of
+/// encode_word(), which puts `=` before a value.
+std::optional<std::uint64_t> integer_key_of(std::string_view key_as_words) {
+  return detail::parse_number<std::uint64_t>(key_as_words.substr(1));
+}
+
+std::string suspension_message(const std::string& name, SuspensionReason reason) {
+  const std::string choices =
+      ". If they are no events, add other_tables=" + name + " to the source's URL; to send them, own_tables=" + name;
+  if (reason == SuspensionReason::unknown_parent)
+    return "rows of " + name + " wait in the log, since nothing tells whether it was a part of the outbox then" +
+           choices;
+  const char* const why = reason == SuspensionReason::copied_rows ? "its rows seem to come from another followed table"
+                          : reason == SuspensionReason::backdated_rows ? "it began with a row that is older than itself"
+                          : reason == SuspensionReason::renamed_with_rows
+                              ? "it had rows before it got its name"
+                              : "its columns or its key do not fit the mapping";
+  return "the rows of the new table " + name + " are not sent, since " + why + choices +
+         "; to send only those that it gets from then on, new_rows_of=" + name;
+}
+
+/// A row that has vanished without a DELETE is warned of once. Beyond this many, all are forgotten.
+constexpr std::size_t kMaxVanishedRowHashes = 250'000;
 
 }  // namespace
 
@@ -484,6 +522,461 @@ void require_no_error(const std::vector<Finding>& findings) {
 Finding requirement_finding(bool is_met, std::string name, std::string seen, std::string advice) {
   return {is_met ? Finding::Level::ok : Finding::Level::error, std::move(name), std::move(seen),
           is_met ? "" : std::move(advice)};
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Adapts a position when the URL names other tables than before, and keeps the floors that limit how a gap is filled.
+//
+// After a gap in the log, the missed rows are read from the table. But the table may also hold old rows that the
+// operator chose to skip, with existing=skip or --seek, and those must not be sent now. So each table gets a floor: a
+// key or a time below which its rows count as skipped. If no floor separates the skipped rows from the missed ones, the
+// source stops and asks the operator rather than guess.
+
+// A slot's default name contains the table or the pattern. Without this check, changing either in the URL would
+// silently start a new source, and leave the old slot behind.
+void LogReader::require_no_earlier_slot() {
+  if (options_.url_options.given("slot")) return;
+  const std::vector<std::string> names = tables_.names();
+  for (const auto& [slot, other] : position_record_.read_other_sources()) {
+    if (!slot.starts_with("waybill_") || other.store_origin != feed_.store || other.table_or_pattern.empty()) continue;
+    const auto is_covered = [&, &label = other.table_or_pattern](const std::string& name) {
+      return tables_.label_covers(label, name);
+    };
+    const bool overlaps = std::any_of(names.begin(), names.end(), is_covered);
+    if (!overlaps && tables_.exists(other.table_or_pattern)) continue;
+    const std::string seen = "the table " + other.table_or_pattern + (overlaps ? " is" : ", which is gone, was") +
+                             " followed with slot=" + slot + ". Put that into the URL to go on from there";
+    // Two relays with stores in memory may be unrelated, so a record of a table that is gone gives only a warning.
+    if (overlaps || !feed_.store.empty())
+      throw StorageError(ErrorCode::schema, seen + ", or slot=" + options_.slot + " to begin another source");
+    warn(seen + ", or to drop it with `waybill consume URL --remove`");
+  }
+}
+
+// Handles a position that names another table than the URL. If the former table no longer exists, it is taken to have
+// been renamed, and the position keeps the former name, under which the log has its rows.
+void LogReader::adapt_to_changed_table() {
+  tables_.set_former_single_table(position_.former_single_table);
+  const std::string former = position_.table_or_pattern;
+  if (former == tables_.name_or_pattern()) return;
+  if (!former.empty() && tables_.pattern().empty() && !tables_.exists(former)) return;
+  if (!former.empty() && !position_.log_coordinate.empty()) adapt_to_changed_pattern(former);
+  position_.table_or_pattern = tables_.name_or_pattern();
+  position_.table_oid = 0;
+}
+
+// The tables that were followed before continue where they were. The added ones begin as at a first start.
+void LogReader::adapt_to_changed_pattern(const std::string& former) {
+  if (former.find_first_of("*?") == std::string::npos)
+    tables_.set_former_single_table(position_.former_single_table = tables_.qualified_name(former));
+  std::set<std::string> kept;
+  std::set<std::string> added;
+  for (const std::string& name : tables_.matching_table_names())
+    (tables_.label_covers(former, name) ? kept : added).insert(name);
+  keep_entries_of_tables(position_.table_shapes, tables_, kept);
+  keep_entries_of_tables(position_.skip_floors, tables_, kept);
+  keep_entries_of_tables(position_.skip_floor_set_at_micros, tables_, kept);
+  keep_entries_of_tables(position_.initial_skip_floors, tables_, kept);
+  keep_entries_of_tables(position_.followed_tables, tables_, kept);
+  for (const std::string& name : std::exchange(position_.tables_without_floor, {}))
+    position_.tables_without_floor.insert(tables_.current_name_of(name));
+  std::erase_if(added, [&](const std::string& name) { return position_.suspended_tables.contains(name); });
+  if (!tables_.pattern().empty())
+    for (const std::string& name : added) position_.unverified_tables[name] = kNeedsNoVerification;
+  keep_entries_of_tables(position_.deferred_table_lsns, tables_, kept);
+  keep_entries_of_tables(position_.resumed_table_lsns, tables_, kept);
+  // The followed tables have changed, so the count of a transaction's rows no longer holds.
+  position_.transaction_rows_read = 0;
+  position_.table_read_cursor.clear();
+  // If no table is kept, the new ones may be the former tables under new names, whose rows were already sent.
+  if (kept.empty())
+    return warn("the position is that of " + former + ", so the rows that are in " + tables_.name_or_pattern() +
+                " are not read; `waybill consume URL --store STORE --seek table` has the source do that");
+  if (options_.reads_existing_rows) return position_.unread_tables.merge(added);
+  if (position_.skip_floors.empty()) added.merge(kept);
+  for (const std::string& name : added) record_skip_floor(name);
+}
+
+// A first start may have stopped before its first row, to ask for the order of the existing rows. The answer may be
+// existing=skip, so that still counts. A read that --seek has asked for has floors.
+void LogReader::apply_late_skip() {
+  if (options_.reads_existing_rows || !position_.reads_existing_rows || position_.fills_gap || !feed_.seek.empty() ||
+      !position_.skip_floors.empty() || !position_.rows_read_summary.empty())
+    return;
+  position_.reads_existing_rows = false;
+  for (const std::string& name : tables_.names()) record_skip_floor(name);
+}
+
+// Returns a floor above all rows that the table has now. It is 0 for an empty table, and kUnknownFloor if the key can't
+// tell or the table may not be read.
+std::uint64_t LogReader::current_skip_floor_of(const std::string& name) {
+  return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_order_value()); })
+      .value_or(kUnknownFloor);
+}
+
+void LogReader::record_skip_floor(const std::string& name) {
+  position_.skip_floors[name] = kUnknownFloor;  // It stays so if the table does not fit the mapping.
+  position_.skip_floors[name] = position_.initial_skip_floors[name] = current_skip_floor_of(name);
+  position_.skip_floor_set_at_micros[name] = microseconds_of(server_now());
+  position_.tables_without_floor.erase(name);
+}
+
+// Each row that is read lowers the floor to itself, since the source may have begun at an earlier place in the log. But
+// a row that was written after the floor was set may sort among the skipped rows, as with ids from two generators. No
+// floor separates the two kinds then, and the table is added to tables_without_floor.
+void LogReader::lower_skip_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
+  const auto floor = position_.skip_floors.find(table.name());
+  if (floor == position_.skip_floors.end() || row.order_value >= floor->second) return;
+  floor->second = row.order_value;
+  const auto time = position_.skip_floor_set_at_micros.find(table.name());
+  if (time == position_.skip_floor_set_at_micros.end()) return;
+  const Timestamp set_at = std::chrono::floor<std::chrono::seconds>(time_of(time->second));  // As MariaDB logs it.
+  // A floor that is a time begins at the first row, which a slower transaction may precede by a little.
+  const bool is_among_skipped = table.is_ordered_by_key()
+                                    ? row.order_value < position_.initial_skip_floors[table.name()]
+                                    : row.created_at && *row.created_at < set_at - std::chrono::minutes{1};
+  if (written >= set_at && is_among_skipped) position_.tables_without_floor.insert(table.name());
+}
+
+bool LogReader::needs_table_read() {
+  if (position_.reads_existing_rows || position_.unread_tables.empty()) return position_.reads_existing_rows;
+  const std::vector<std::string> names = tables_.names();
+  return std::any_of(names.begin(), names.end(),
+                     [&](const std::string& one) { return position_.unread_tables.contains(one); });
+}
+
+// Throws unless the missed rows of a gap can be told from the skipped ones in each table. That fails if the floor is
+// unknown or does not separate them. It also fails if the table's next key is below its floor, because the keys may
+// then have started again during the gap. An empty table has no skipped rows left, so its floor becomes 0.
+void LogReader::require_skip_floors(const std::string& gap, const std::string& onward) {
+  // A position of version 0.2 has no floors. The first row that was read serves as the floor there.
+  const bool has_start = !position_.skip_floors.empty() ||
+                         (!position_.rows_read_summary.empty() && tables_.any_table().has_rising_ranks());
+  if (!options_.reads_existing_rows && !has_start) throw_unfillable_gap(gap, tables_.name_or_pattern(), onward);
+  for (const std::string& name : tables_.names()) {
+    const auto floor = position_.skip_floors.find(name);
+    if (floor == position_.skip_floors.end() || floor->second == 0) continue;
+    const std::uint64_t next = current_skip_floor_of(name);
+    if (next == 0)
+      floor->second = 0;
+    else if (floor->second == kUnknownFloor || next < floor->second || position_.tables_without_floor.contains(name))
+      throw_unfillable_gap(gap, tables_.qualified_name(name), onward);
+  }
+}
+
+void LogReader::report_stray_rows(const std::string& name) {
+  report_loss("table '" + name + "' got rows while its name did not fit tables=" + tables_.pattern() +
+              "; `waybill consume URL --store STORE --seek table` reads those that are still there");
+}
+
+void LogReader::recover_from_gap(std::string reason, const std::string& onward) {
+  verify_unseen_tables();
+  // On PostgreSQL, a horizon of transaction ids tells which rows the log has already brought, so no floor is needed.
+  const bool is_exact = position_.transaction_id_horizon != 0;
+  if (!is_exact) require_skip_floors(reason, onward);
+  const auto has_history = [](const auto& floor) { return floor.second != 0; };
+  const bool leaves_history =
+      !is_exact && std::any_of(position_.skip_floors.begin(), position_.skip_floors.end(), has_history);
+  position_.reads_existing_rows = position_.fills_gap = true;
+  position_.last_bulk_removal = server_now();
+  reason += "; the rows that are still in the table are read";
+  if (leaves_history) reason += ", but not those that it had when the position was set";
+  report_loss(std::move(reason));
+  position_.table_read_cursor.clear();
+  position_.last_transaction.clear();
+  position_.former_table_names.clear();
+  table_read_fingerprints_.clear();
+  is_streaming_ = false;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Decides which of the tables that match the option `tables` are followed. The rule is the same on all servers.
+//
+// The tables that match when the source first starts are its members, and the position records them. A table that
+// appears later may be a new shard of the outbox. But it may as well be a backup, a history table or the work of a
+// migration, and following it would send old events again. The log does not tell INSERT … SELECT from the application's
+// own INSERT.
+//
+// So a new table is "unverified" until its first rows have been checked, which is done once. It is followed unless
+// those rows were copied or moved from a member, or were created long before they arrived. Otherwise the table is
+// "suspended" (the manual says "set aside"): its rows are skipped, the other tables go on, and the source warns until
+// the operator lists the table in `own_tables`, `other_tables` or `new_rows_of`. No event is lost while the table keeps
+// its rows, because `own_tables` makes the source read them from the table.
+
+SuspensionReason LogReader::suspension_reason_of(const std::string& name) const {
+  const auto found = position_.suspended_tables.find(name);
+  return found == position_.suspended_tables.end() ? SuspensionReason::none
+                                                   : static_cast<SuspensionReason>(found->second);
+}
+
+void LogReader::suspend_table(const std::string& name, SuspensionReason reason) {
+  if (suspension_reason_of(name) == reason) return;
+  forget_table(name);
+  position_.suspended_tables[name] = static_cast<std::uint64_t>(reason);
+  tables_.set_suspended(position_.suspended_tables);
+  reported_suspensions_.erase(name);
+  report_suspension(name);
+}
+
+// `waybill check` shows the message of only one suspended table. The relay's log gets a warning for each of them.
+void LogReader::report_suspension(const std::string& name) {
+  if (suspension_reason_of(name) == SuspensionReason::detached_partition) return;
+  suspension_message_ = suspension_message(name, suspension_reason_of(name));
+  if (reported_suspensions_.insert(name).second) warn(suspension_message_);
+}
+
+void LogReader::forget_table(const std::string& name) {
+  for (auto* facts : {&position_.followed_tables, &position_.unverified_tables, &position_.suspended_tables,
+                      &position_.deferred_table_lsns})
+    facts->erase(name);
+  position_.unread_tables.erase(name);
+  position_.first_row_by_table.erase(name);
+  tables_.set_suspended(position_.suspended_tables);
+}
+
+// If the new name is that of a member, it stays a member. So a copy that a migration swaps in is followed from then on.
+void LogReader::follow_rename(const std::string& before, const std::string& after) {
+  if (before == after) return;
+  if (!position_.followed_tables.contains(after))
+    for (auto* facts : {&position_.followed_tables, &position_.unverified_tables, &position_.suspended_tables})
+      if (const auto known = facts->find(before); known != facts->end()) facts->insert_or_assign(after, known->second);
+  if (position_.suspended_tables.contains(before)) forget_table(before);
+  tables_.set_suspended(position_.suspended_tables);
+}
+
+// Applies the options own_tables and other_tables at a start. With them the operator decides about suspended tables.
+void LogReader::apply_table_options() {
+  for (const auto& [name, reason] : std::map(position_.suspended_tables)) {
+    const bool has_unknown_parent = suspension_reason_of(name) == SuspensionReason::unknown_parent;
+    if (tables_.is_listed_in("other_tables", name) || !(has_unknown_parent || tables_.matches_pattern(name))) {
+      forget_table(name);
+    } else if (tables_.is_listed_in("own_tables", name)) {
+      position_.suspended_tables.erase(name);
+      if (has_unknown_parent) continue;  // Its rows are deferred, and will be read from the log again.
+      position_.unverified_tables[name] = kNeedsNoVerification;
+      position_.unread_tables.insert(name);
+    }
+  }
+  for (const auto& [name, oid] : std::map(position_.followed_tables)) {
+    if (!tables_.is_listed_in("other_tables", name)) continue;
+    forget_table(name);
+    // The followed tables have changed, so the count of a transaction's rows no longer holds.
+    position_.transaction_rows_read = 0;
+  }
+  tables_.set_suspended(position_.suspended_tables);
+}
+
+// Records a time at which the table did not exist yet: that of the last event that was read, or of the source's first
+// start if that is later. Unless the source has been idle, the table was created within seconds of that time. One is
+// added so that the value is never kNeedsNoVerification.
+void LogReader::mark_unverified(const std::string& name) {
+  position_.unverified_tables.try_emplace(
+      name, microseconds_of(std::max(position_.tables_listed_at, position_.last_commit_time)) + 1);
+}
+
+// A new table is normally verified at its first row in the log. When the tables are about to be read instead of the
+// log, the new ones must be verified by the rows that they hold.
+void LogReader::verify_unseen_tables() {
+  if (position_.followed_tables.empty()) return;
+  for (const std::string& name : tables_.matching_table_names()) {
+    if (position_.suspended_tables.contains(name)) continue;
+    if (!position_.followed_tables.contains(name)) mark_unverified(name);
+    if (position_.unverified_tables.contains(name)) (void)verify_or_suspend(name);
+  }
+}
+
+// Returns whether a logged row of this table is to be passed on. The first row of an unverified table decides that.
+bool LogReader::should_emit_row(LogTable& table, std::span<const Value> values) {
+  if (position_.unverified_tables.empty() && position_.suspended_tables.empty()) return true;
+  const std::string name = table.name();
+  if (!position_.unverified_tables.contains(name)) return !position_.suspended_tables.contains(name);
+  if (!verify_or_suspend(name, sample_of(table, values, table.map_row(values, commit_time_, {})))) return false;
+  position_.unverified_tables.erase(name);
+  return true;
+}
+
+bool LogReader::verify_or_suspend(const std::string& name, const std::optional<RowSample>& logged) {
+  const SuspensionReason reason = find_suspension_reason(name, logged);
+  if (reason != SuspensionReason::none) suspend_table(name, reason);
+  return reason == SuspensionReason::none;
+}
+
+// Checks an unverified table by two samples: `logged`, its first row in the log if that has come, and the first row
+// that it holds now. A table that the account may not read yet passes for now, and is verified again before its rows
+// are sent.
+SuspensionReason LogReader::find_suspension_reason(const std::string& name, const std::optional<RowSample>& logged) {
+  const auto unverified = position_.unverified_tables.find(name);
+  if (unverified == position_.unverified_tables.end() || unverified->second == kNeedsNoVerification ||
+      tables_.is_listed_in("own_tables", name))
+    return SuspensionReason::none;
+  LogTable* table = nullptr;
+  try {
+    table = &tables_.at(name);
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::schema && error.code() != ErrorCode::denied) throw;
+    return error.code() == ErrorCode::schema ? SuspensionReason::mapping_mismatch : SuspensionReason::none;
+  }
+  // If the table has been dropped, `table` describes another table of the pattern, whose first row says nothing here.
+  const std::optional<RowSample> first = tables_.has_table(name) ? first_row(*table) : std::nullopt;
+  for (const std::optional<RowSample>& sample : {logged, first})
+    if (sample && (is_row_in_other_followed_table(*sample, name) || was_moved_from_followed_table(*sample, name)))
+      return SuspensionReason::copied_rows;
+  const std::optional<Timestamp> created = logged ? logged->created_at : first ? first->created_at : std::nullopt;
+  const Timestamp arrived = logged ? commit_time_ : time_of(unverified->second);
+  // A row does not count as old if a writer in another time zone would explain its age.
+  const bool is_old =
+      created && *created < arrived - kMaxCreateToCommitDelay && table->time_zone_warning(*created, arrived).empty();
+  return is_old ? SuspensionReason::backdated_rows : SuspensionReason::none;
+}
+
+bool LogReader::is_row_in_other_followed_table(const RowSample& sample, const std::string& name) {
+  return std::ranges::any_of(tables_.matching_table_names(), [&](const std::string& other) {
+    // An unverified table does not count as the original, because it may itself be the copy of this table.
+    const bool is_member =
+        other.empty() || (position_.followed_tables.contains(other) && !position_.unverified_tables.contains(other));
+    return other != name && is_member && backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] {
+             return has_row(tables_.at(other), sample);
+           });
+  });
+}
+
+std::optional<RowSample> LogReader::first_row_of(const std::string& name) {
+  return backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return first_row(tables_.at(name)); });
+}
+
+// A member's entry is CONTENT:KEY of its current first row, followed by a comma and the same for its previous first
+// row. CONTENT is a hash, and KEY is UINT64_MAX unless the key is an integer. The previous row is needed if the entry
+// is updated after rows were moved out, but before their new table is verified.
+void LogReader::record_first_row(const std::string& name, const RowSample& row) {
+  std::string& record = position_.first_row_by_table[name];
+  const std::string now =
+      std::to_string(row.content_hash) + ':' + std::to_string(integer_key_of(row.key).value_or(UINT64_MAX));
+  if (std::string_view rest = record; detail::cut_word(rest, ',') != now)
+    record = record.empty() ? now : now + ',' + record.substr(0, record.find(','));
+}
+
+// is_row_in_other_followed_table() can't find rows that were moved, because the member no longer has them. But a job
+// that archives rows takes the oldest first. So the new table has what used to be the member's first row, or a key
+// between that row and the member's current first row. Any other moved rows can be recognised only by their
+// create_time.
+bool LogReader::was_moved_from_followed_table(const RowSample& sample, const std::string& name) {
+  const std::optional<std::uint64_t> key = integer_key_of(sample.key);
+  for (const auto& [member, record] : position_.first_row_by_table) {
+    if (member == name) continue;
+    std::uint64_t lowest = UINT64_MAX;
+    for (std::string_view rest = record; !rest.empty();) {
+      if (detail::parse_number<std::uint64_t>(detail::cut_word(rest, ':')) == sample.content_hash) return true;
+      lowest = std::min(lowest, detail::parse_number<std::uint64_t>(detail::cut_word(rest, ',')).value_or(UINT64_MAX));
+    }
+    if (!key || *key <= lowest || !tables_.has_table(member)) continue;
+    if (const std::optional<RowSample> first = first_row_of(member); first && key < integer_key_of(first->key))
+      return true;
+  }
+  return false;
+}
+
+// Repeats the warnings about suspended tables, forgets dropped tables, and updates each member's first row. It runs
+// only when the reader has caught up, so that rows which were moved earlier have been compared with the former first
+// rows.
+void LogReader::review_tables(bool is_behind) {
+  if ((tables_.pattern().empty() && position_.suspended_tables.empty()) || steady_time() < next_table_review_at_)
+    return;
+  const std::vector<std::string> present = tables_.matching_table_names();
+  next_table_review_at_ =
+      steady_time() + std::max(kMinTableReviewInterval, kReviewPausePerTable * static_cast<int>(present.size()));
+  const auto is_there = [&](const std::string& name) { return std::ranges::binary_search(present, name); };
+  suspension_message_.clear();
+  for (const auto& [name, unused] : std::map(position_.suspended_tables)) {
+    const bool is_of_pattern = suspension_reason_of(name) != SuspensionReason::unknown_parent;
+    if (is_of_pattern && !is_there(name)) {
+      if (!is_behind) forget_table(name);  // Otherwise the log may still have rows of it.
+    } else if (is_of_pattern && tables_.is_listed_in("new_rows_of", name)) {
+      forget_table(name);
+      position_.unverified_tables[name] = kNeedsNoVerification;
+      record_skip_floor(name);
+    } else {
+      report_suspension(name);
+    }
+  }
+  const auto is_gone = [&](const auto& one) { return !is_there(one.first); };
+  std::erase_if(position_.first_row_by_table, is_gone);
+  if (!is_behind) std::erase_if(position_.unverified_tables, is_gone);
+  for (const std::string& name : present) {
+    if (!position_.followed_tables.contains(name) || position_.unverified_tables.contains(name)) continue;
+    if (const std::optional<RowSample> first = first_row_of(name)) record_first_row(name, *first);
+  }
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// This part checks whether delayed events are still wanted. Until such an event is due, the
+// application may cancel it by deleting its row, or move its time. The row is found again by the event's "reference",
+// a text with its table and key (row_lookup.cpp).
+
+// An event that is read late is due as soon as it is stored, so its row is checked before the batch is returned.
+void LogReader::recheck_delayed_rows() {
+  if (delayed_event_indexes_.empty()) return;
+  std::vector<std::string> references;
+  for (const std::size_t at : delayed_event_indexes_) references.push_back(batch_.events[at].reference);
+  await_commits_visible();
+  const std::vector<RowLookupResult> lookups = look_up_with_deletes(references);
+  std::vector<bool> is_unwanted(batch_.events.size());
+  for (std::size_t at = 0; at < lookups.size(); ++at) {
+    const std::optional<RowState>& state = lookups[at].state;
+    if (!state) continue;
+    LogEvent& row = batch_.events[delayed_event_indexes_[at]];
+    add_file_to_reference(row.reference, lookups[at].storage_file);
+    // A row that is gone after its due time may be cancelled or merely cleaned up, so it is flagged, not dropped.
+    if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
+      row.flaw = LogRow::kGone;
+    else
+      is_unwanted[delayed_event_indexes_[at]] = !state->is_wanted;
+    row.event.next_retry_time = state->due;
+  }
+  std::vector<LogEvent> rows = std::exchange(batch_.events, {});
+  for (std::size_t at = 0; at < rows.size(); ++at)
+    if (!is_unwanted[at]) batch_.events.push_back(std::move(rows[at]));
+  delayed_event_indexes_.clear();
+}
+
+std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::string> references) {
+  std::vector<std::optional<RowState>> states;
+  for (const RowLookupResult& one : look_up_with_deletes(references)) states.push_back(one.state);
+  return states;
+}
+
+// A row also disappears with its partition, by TRUNCATE, or when the table is replaced. None of these means that the
+// application has cancelled the event, so the event is kept unless were_deleted() proves a DELETE.
+std::vector<RowLookupResult> LogReader::look_up_with_deletes(std::span<const std::string> references) {
+  if (!can_look_up()) return std::vector<RowLookupResult>(references.size());
+  std::vector<RowLookupResult> lookups = look_up_rows(tables_, references, server_now());
+  const auto hash_of = [](const RowLookupResult& one) {
+    return detail::fnv1a(one.table + ' ' + one.key, microseconds_of(one.recorded_info.written_at));
+  };
+  // A row that is now in another file of the same relation proves that the relation was rewritten, not truncated.
+  const auto relation_of = [](std::string_view file) { return detail::cut_word(file, '.'); };
+  for (const RowLookupResult& one : lookups)
+    if (one.storage_file != one.recorded_info.storage_file &&
+        relation_of(one.storage_file) == relation_of(one.recorded_info.storage_file))
+      position_.rewritten_relation_files[one.recorded_info.storage_file] = one.storage_file;
+  std::vector<std::size_t> places;
+  std::vector<RowLookupResult> missing;
+  for (std::size_t at = 0; at < lookups.size(); ++at)
+    if (const std::optional<RowState>& state = lookups[at].state; state && state->is_gone)
+      places.push_back(at), missing.push_back(lookups[at]);
+  if (missing.empty()) return lookups;
+  if (vanished_row_hashes_.size() > kMaxVanishedRowHashes) vanished_row_hashes_.clear();
+  const auto is_new = [&](const RowLookupResult& one) { return !vanished_row_hashes_.contains(hash_of(one)); };
+  const std::vector<bool> is_deleted = were_deleted(missing, std::ranges::any_of(missing, is_new));
+  std::size_t count = 0;
+  for (std::size_t at = 0; at < missing.size(); ++at) {
+    if (is_deleted[at]) lookups[places[at]].state = RowState{.is_wanted = false, .is_gone = true};
+    if (!is_deleted[at] && vanished_row_hashes_.insert(hash_of(missing[at])).second) ++count;
+  }
+  if (count != 0)
+    warn(tables_.name_or_pattern() + " has lost the rows of " + counted(count, "delayed event") +
+         " without a DELETE that the source can see, as with a dropped partition; the events stay due, and "
+         "`waybill cancel` takes one back");
+  return lookups;
 }
 
 }  // namespace waybill::logs

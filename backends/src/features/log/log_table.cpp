@@ -10,9 +10,9 @@
 
 #include "features/adopted/adopted_fields.hpp"
 #include "features/adopted/adopted_store.hpp"
+#include "features/log/log_times.hpp"
 #include "sql/raw_value.hpp"
 #include "sql/times/zone_question.hpp"
-#include "features/log/log_times.hpp"
 
 namespace waybill::logs {
 namespace {

@@ -8,11 +8,11 @@
 #include <span>
 #include <unordered_map>
 
-#include "sql/times/time_zone.hpp"
+#include "core/internal/table_mapping.hpp"
 #include "features/log/log_position.hpp"
 #include "sql/remote/remote_connection.hpp"
+#include "sql/times/time_zone.hpp"
 #include "waybill/change_log.hpp"
-#include "core/internal/table_mapping.hpp"
 #include "waybill/table_model.hpp"
 
 namespace waybill::logs {

@@ -1,11 +1,11 @@
 // Makes an event from one row of a table that is followed through a database's log. LogTable::bind_columns() has
 // resolved beforehand which columns give which fields of the event.
 
-#include "sql/raw_value.hpp"
-#include "sql/sql_template.hpp"
 #include "common/text_lists.hpp"
 #include "features/log/log_table.hpp"
 #include "features/log/log_times.hpp"
+#include "sql/raw_value.hpp"
+#include "sql/sql_template.hpp"
 #include "waybill/json.hpp"
 
 namespace waybill::logs {

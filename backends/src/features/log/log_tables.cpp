@@ -6,8 +6,8 @@
 
 #include "features/log/log_tables.hpp"
 
-#include "sql/dialect.hpp"
 #include "common/text_lists.hpp"
+#include "sql/dialect.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill::logs {

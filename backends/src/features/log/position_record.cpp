@@ -9,8 +9,8 @@
 
 #include <filesystem>
 
-#include "features/backup/backups.hpp"
 #include "core/internal/text_file.hpp"
+#include "features/backup/backups.hpp"
 
 namespace waybill::logs {
 namespace {

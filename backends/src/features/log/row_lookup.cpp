@@ -4,8 +4,8 @@
 
 #include "features/log/row_lookup.hpp"
 
-#include "sql/dialect.hpp"
 #include "common/text_lists.hpp"
+#include "sql/dialect.hpp"
 #include "sql/referenced_rows.hpp"
 #include "sql/remote/remote_locks.hpp"
 

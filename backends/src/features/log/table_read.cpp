@@ -14,9 +14,9 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
-#include "sql/raw_value.hpp"
 #include "common/text_lists.hpp"
 #include "core/internal/threads.hpp"
+#include "sql/raw_value.hpp"
 
 namespace waybill::logs {
 namespace {

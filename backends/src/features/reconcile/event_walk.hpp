@@ -2,8 +2,8 @@
 // Reads all events of an SQL store that match a filter, including the archived ones, so that `waybill reconcile` can
 // compare them with what a receiver has. It implements StoreServices::walk().
 
-#include "sql/open_store.hpp"
 #include "core/internal/store_services.hpp"
+#include "sql/open_store.hpp"
 
 namespace waybill::backends {
 

@@ -4,9 +4,9 @@
 #include "waybill/backends/inbox_arrivals.hpp"
 
 #include "common/text_lists.hpp"
-#include "features/setup/surveyed.hpp"
-#include "core/internal/wording.hpp"
 #include "core/internal/wait.hpp"
+#include "core/internal/wording.hpp"
+#include "features/setup/surveyed.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -9,11 +9,11 @@
 
 #include <array>
 
-#include "sql/counters.hpp"
-#include "features/retention/count_blocks.hpp"
-#include "features/retention/note_words.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/notes.hpp"
+#include "features/retention/count_blocks.hpp"
+#include "features/retention/note_words.hpp"
+#include "sql/counters.hpp"
 
 namespace waybill::backends {
 namespace {

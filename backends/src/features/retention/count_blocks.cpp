@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <limits>
 
-#include "features/retention/note_words.hpp"
 #include "core/internal/hash.hpp"
+#include "features/retention/note_words.hpp"
 #include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {

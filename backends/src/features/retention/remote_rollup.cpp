@@ -6,9 +6,9 @@
 
 #include <algorithm>
 
-#include "sql/counters.hpp"
-#include "features/retention/rollup.hpp"
 #include "features/retention/block_rollup.hpp"
+#include "features/retention/rollup.hpp"
+#include "sql/counters.hpp"
 #include "sql/remote/remote_operations.hpp"
 
 namespace waybill::remote {

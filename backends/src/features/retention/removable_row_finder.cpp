@@ -12,10 +12,10 @@
 
 #include <limits>
 
-#include "sql/times/stored_ages.hpp"
-#include "sql/referenced_rows.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/wait.hpp"
+#include "sql/referenced_rows.hpp"
+#include "sql/times/stored_ages.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -4,11 +4,11 @@
 
 #include <array>
 
-#include "sql/open_store.hpp"
-#include "features/retention/note_words.hpp"
-#include "sql/removal_scope.hpp"
-#include "features/retention/reread_rest.hpp"
 #include "core/internal/store_services.hpp"
+#include "features/retention/note_words.hpp"
+#include "features/retention/reread_rest.hpp"
+#include "sql/open_store.hpp"
+#include "sql/removal_scope.hpp"
 
 namespace waybill::backends {
 

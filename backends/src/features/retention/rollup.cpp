@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "core/internal/notes.hpp"
 #include "sql/counters.hpp"
 #include "sql/owed_events.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "sql/counters.hpp"
-#include "features/retention/rollup.hpp"
 #include "features/retention/block_rollup.hpp"
+#include "features/retention/rollup.hpp"
+#include "sql/counters.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/sqlite_operations.hpp"
 #include "waybill_sql_sqlite.hpp"

@@ -9,10 +9,10 @@
 #include <algorithm>
 #include <array>
 
-#include "sql/schema/schema.hpp"
-#include "features/salvage/sqlite_draft.hpp"
-#include "core/internal/wording.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/wording.hpp"
+#include "features/salvage/sqlite_draft.hpp"
+#include "sql/schema/schema.hpp"
 
 namespace waybill::sqlite::salvage {
 namespace {

@@ -10,8 +10,8 @@
 
 #include <algorithm>
 
-#include "core/internal/wording.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/wording.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite::salvage {

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
-#include "sql/schema/drift.hpp"
 #include "core/internal/quoting.hpp"
+#include "sql/schema/drift.hpp"
 
 namespace waybill::sqlite::salvage {
 namespace {

@@ -12,11 +12,11 @@
 #include <algorithm>
 #include <map>
 
+#include "core/internal/quoting.hpp"
 #include "features/backup/backups.hpp"
 #include "sql/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite::salvage {

@@ -14,21 +14,21 @@
 
 #include <filesystem>
 
-#include "features/backup/backups.hpp"
-#include "sql/counters.hpp"
 #include "common/file_descriptor.hpp"
+#include "core/internal/notes.hpp"
+#include "features/backup/backups.hpp"
+#include "features/salvage/sqlite_dependents.hpp"
+#include "features/salvage/sqlite_rebuild.hpp"
+#include "features/salvage/sqlite_tree_copy.hpp"
+#include "sql/counters.hpp"
 #include "sql/schema/drift.hpp"
 #include "sqlite/recovery/sqlite_kept_copies.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
-#include "features/salvage/sqlite_dependents.hpp"
-#include "features/salvage/sqlite_rebuild.hpp"
-#include "features/salvage/sqlite_tree_copy.hpp"
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/sqlite_wal.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::sqlite::salvage {
 namespace {

@@ -8,11 +8,11 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "sql/times/time_zone.hpp"
-#include "features/setup/surveyed.hpp"
 #include "core/internal/choice.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/text.hpp"
+#include "features/setup/surveyed.hpp"
+#include "sql/times/time_zone.hpp"
 
 namespace waybill::survey {
 namespace {

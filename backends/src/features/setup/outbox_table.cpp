@@ -6,11 +6,11 @@
 
 #include "features/setup/outbox_table.hpp"
 
+#include "core/internal/notes.hpp"
+#include "core/internal/text.hpp"
 #include "features/adopted/adopted_columns.hpp"
 #include "features/adopted/adopted_store.hpp"
 #include "sql/schema/schema.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/text.hpp"
 
 namespace waybill::survey {
 namespace {

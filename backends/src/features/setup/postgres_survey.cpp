@@ -1,10 +1,10 @@
 // Inspects a PostgreSQL database without changing it, before Waybill is set up on it. That includes the search for
 // another program's replication slots. survey.cpp uses the answers to decide how to deliver from it.
 
-#include "sql/dialect.hpp"
-#include "postgres/postgres_connection.hpp"
 #include "features/health/postgres_diagnose.hpp"
 #include "features/setup/surveyed.hpp"
+#include "postgres/postgres_connection.hpp"
+#include "sql/dialect.hpp"
 #include "waybill/backends/schema_tools.hpp"
 
 namespace waybill::survey {

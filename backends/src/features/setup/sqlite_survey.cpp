@@ -1,8 +1,8 @@
 // Inspects a SQLite file, which need not exist yet, without changing it, before Waybill is set up on it. survey.cpp
 // uses the answers to decide how to deliver from it.
 
-#include "sqlite/sqlite_connection.hpp"
 #include "features/setup/surveyed.hpp"
+#include "sqlite/sqlite_connection.hpp"
 #include "waybill/backends/schema_tools.hpp"
 
 namespace waybill::survey {

@@ -9,18 +9,19 @@
 
 #include "waybill/backends/survey.hpp"
 
+#include "backends/internal/driver_zone.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/text.hpp"
+#include "features/setup/connector_slot.hpp"
+#include "features/setup/outbox_table.hpp"
 #include "sql/schema/first_notes.hpp"
 #include "sql/schema/schema.hpp"
 #include "sql/sql_template.hpp"
 #include "sql/times/time_zone.hpp"
-#include "features/setup/connector_slot.hpp"
-#include "features/setup/outbox_table.hpp"
 #include "waybill/backends/builtin.hpp"
-#include "backends/internal/driver_zone.hpp"
 #include "waybill/backends/log.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/text.hpp"
 #include "waybill/rules.hpp"
+#include "features/adopted/column_times.hpp"
 
 namespace waybill {
 namespace survey {

@@ -5,8 +5,8 @@
 
 #include <random>
 
-#include "features/store_check/checked_store.hpp"
 #include "core/internal/wording.hpp"
+#include "features/store_check/checked_store.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/new_event.hpp"
 

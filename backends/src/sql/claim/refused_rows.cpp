@@ -13,8 +13,8 @@
 #include <array>
 #include <cstdlib>
 
-#include "sql/event_row.hpp"
 #include "core/internal/notes.hpp"
+#include "sql/event_row.hpp"
 #include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {

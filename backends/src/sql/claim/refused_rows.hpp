@@ -5,8 +5,8 @@
 #include <deque>
 #include <set>
 
-#include "sql/open_store.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "sql/open_store.hpp"
 
 namespace waybill::backends {
 

@@ -7,12 +7,12 @@
 #include <algorithm>
 #include <numeric>
 
+#include "features/retention/rollup.hpp"
 #include "sql/claim/repetitions.hpp"
 #include "sql/counters.hpp"
 #include "sql/event_row.hpp"
-#include "sql/positions.hpp"
-#include "features/retention/rollup.hpp"
 #include "sql/owed_events.hpp"
+#include "sql/positions.hpp"
 #include "sql/referenced_rows.hpp"
 #include "waybill/detail/byte_budget.hpp"
 

@@ -6,8 +6,8 @@
 // checks that it is still the same new event before it marks the row as delivered. The statements are in
 // sql/DIALECT/queries/write_once.sql.
 
-#include "sql/open_store.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "sql/open_store.hpp"
 
 namespace waybill::backends {
 

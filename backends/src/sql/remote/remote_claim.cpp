@@ -19,8 +19,8 @@
 #include <algorithm>
 #include <limits>
 
-#include "sql/event_row.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "sql/event_row.hpp"
 
 namespace waybill::remote {
 namespace {

@@ -11,10 +11,10 @@
 #include <unordered_map>
 #include <vector>
 
-#include "sql/claim/claim_passes.hpp"
-#include "sql/table.hpp"
-#include "sql/remote/remote_order.hpp"
 #include "core/internal/pacer.hpp"
+#include "sql/claim/claim_passes.hpp"
+#include "sql/remote/remote_order.hpp"
+#include "sql/table.hpp"
 
 namespace waybill::remote {
 

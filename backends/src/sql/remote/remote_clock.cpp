@@ -5,8 +5,8 @@
 #include <map>
 
 #include "sql/queries.hpp"
-#include "sql/times/stored_waits.hpp"
 #include "sql/remote/remote_operations.hpp"
+#include "sql/times/stored_waits.hpp"
 
 namespace waybill::remote {
 namespace {

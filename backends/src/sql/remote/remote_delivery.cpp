@@ -17,11 +17,11 @@
 #include <unordered_set>
 #include <utility>
 
+#include "core/internal/write_once_table.hpp"
 #include "sql/claim/settling.hpp"
 #include "sql/owed_events.hpp"
 #include "sql/remote/remote_locks.hpp"
 #include "sql/remote/remote_operations.hpp"
-#include "core/internal/write_once_table.hpp"
 
 namespace waybill::remote {
 namespace {

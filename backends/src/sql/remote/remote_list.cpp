@@ -9,9 +9,9 @@
 
 #include <algorithm>
 
+#include "common/requests.hpp"
 #include "sql/glance_row.hpp"
 #include "sql/page_rows.hpp"
-#include "common/requests.hpp"
 #include "sql/remote/remote_operations.hpp"
 
 namespace waybill::remote {

@@ -4,10 +4,10 @@
 // contract. The other files of this folder define them.
 
 #include "common/requests.hpp"
-#include "sql/removal_scope.hpp"
-#include "sql/remote/remote_store.hpp"
 #include "core/internal/clock_watch.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "sql/remote/remote_store.hpp"
+#include "sql/removal_scope.hpp"
 #include "waybill/glance.hpp"
 
 namespace waybill::remote {

@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "sql/remote/remote_connection.hpp"
 #include "core/internal/password_file.hpp"
+#include "sql/remote/remote_connection.hpp"
 
 namespace waybill::remote {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/queries.hpp"
 #include "common/requests.hpp"
 #include "features/retention/rollup.hpp"
+#include "sql/queries.hpp"
 #include "sql/remote/remote_conditions.hpp"
 #include "sql/remote/remote_operations.hpp"
 

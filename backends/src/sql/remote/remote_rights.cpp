@@ -3,10 +3,10 @@
 
 #include "sql/remote/remote_rights.hpp"
 
+#include "core/internal/notes.hpp"
 #include "sql/counters.hpp"
 #include "sql/findings.hpp"
 #include "sql/schema/drift.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill/rules.hpp"
 
 namespace waybill::remote {

@@ -4,11 +4,11 @@
 #include <mutex>
 
 #include "common/file_descriptor.hpp"
+#include "core/internal/pacer.hpp"
 #include "sql/open_store.hpp"
 #include "sql/remote/aggregate_locks.hpp"
 #include "sql/remote/remote_claim.hpp"
 #include "sql/remote/remote_connection.hpp"
-#include "core/internal/pacer.hpp"
 #include "waybill/registry.hpp"
 
 namespace waybill::remote {

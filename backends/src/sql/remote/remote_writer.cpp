@@ -14,8 +14,8 @@
 #include <string_view>
 #include <utility>
 
-#include "sql/event_row.hpp"
 #include "common/requests.hpp"
+#include "sql/event_row.hpp"
 
 namespace waybill::remote {
 namespace {

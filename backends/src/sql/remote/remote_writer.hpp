@@ -9,8 +9,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "sql/table.hpp"
 #include "sql/remote/remote_connection.hpp"
+#include "sql/table.hpp"
 
 namespace waybill::remote {
 

@@ -5,10 +5,10 @@
 
 #include <algorithm>
 
+#include "common/text_lists.hpp"
 #include "sql/dialect.hpp"
 #include "sql/schema/drift.hpp"
 #include "sql/schema/table_shape.hpp"
-#include "common/text_lists.hpp"
 
 namespace waybill::backends {
 namespace {

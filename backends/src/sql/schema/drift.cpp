@@ -9,8 +9,8 @@
 
 #include <algorithm>
 
-#include "sql/schema/table_maker.hpp"
 #include "core/internal/wording.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {

@@ -7,12 +7,12 @@
 #include <algorithm>
 #include <map>
 
+#include "common/text_lists.hpp"
+#include "core/internal/wording.hpp"
 #include "sql/findings.hpp"
 #include "sql/schema/drift.hpp"
 #include "sql/schema/first_notes.hpp"
 #include "sql/schema/table_facts.hpp"
-#include "common/text_lists.hpp"
-#include "core/internal/wording.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {

@@ -1,8 +1,8 @@
 #include "sql/schema/first_notes.hpp"
 
+#include "core/internal/text.hpp"
 #include "sql/dialect.hpp"
 #include "sql/schema/init_script.hpp"
-#include "core/internal/text.hpp"
 
 namespace waybill::backends {
 namespace {

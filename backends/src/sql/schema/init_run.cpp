@@ -12,12 +12,12 @@
 
 #include <algorithm>
 
-#include "sql/dialect.hpp"
-#include "sql/schema/archive_columns.hpp"
-#include "sql/schema/table_maker.hpp"
 #include "common/text_lists.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/wording.hpp"
+#include "sql/dialect.hpp"
+#include "sql/schema/archive_columns.hpp"
+#include "sql/schema/table_maker.hpp"
 #include "waybill/error.hpp"
 
 namespace waybill::backends {

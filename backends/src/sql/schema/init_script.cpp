@@ -2,9 +2,9 @@
 
 #include "sql/schema/init_script.hpp"
 
+#include "common/text_lists.hpp"
 #include "sql/dialect.hpp"
 #include "sql/schema/schema.hpp"
-#include "common/text_lists.hpp"
 
 namespace waybill::backends {
 namespace {

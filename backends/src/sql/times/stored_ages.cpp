@@ -7,9 +7,9 @@
 #include <limits>
 #include <thread>
 
-#include "sql/positions.hpp"
 #include "features/retention/rollup.hpp"
-#include "features/subscriptions/subscription_tables.hpp"
+#include "sql/owed_events.hpp"
+#include "sql/positions.hpp"
 #include "sql/referenced_rows.hpp"
 
 namespace waybill::backends {

@@ -1,10 +1,10 @@
 #pragma once
 // Applies WrongTimesLog (ages.hpp) to the finished events of an SQL store.
 
-#include "sql/open_store.hpp"
-#include "sql/removal_scope.hpp"
 #include "core/internal/ages.hpp"
 #include "core/internal/store_services.hpp"
+#include "sql/open_store.hpp"
+#include "sql/removal_scope.hpp"
 
 namespace waybill::backends {
 

@@ -1,8 +1,8 @@
 #pragma once
 // Reads and restarts the leases and retry times of an SQL store, for ClockWatch (clock_watch.hpp).
 
-#include "sql/open_store.hpp"
 #include "core/internal/clock_watch.hpp"
+#include "sql/open_store.hpp"
 
 namespace waybill::backends {
 

@@ -2,9 +2,9 @@
 
 #include "sql/times/zone_question.hpp"
 
-#include "sql/schema/first_notes.hpp"
-#include "features/adopted/column_times.hpp"
 #include "core/internal/notes.hpp"
+#include "sql/schema/first_notes.hpp"
+#include "sql/times/time_zone.hpp"
 #include "waybill/rules.hpp"
 
 namespace waybill::backends {
@@ -30,6 +30,11 @@ std::string question(const ServerZone& server, const std::string& table, const s
 }
 
 }  // namespace
+
+std::optional<Duration> server_offset(Statements& statements, const std::string& zone) {
+  const std::optional<std::int64_t> seconds = first_integer(statements.named("zone_offset").add(zone));
+  return seconds ? std::optional<Duration>(std::chrono::seconds{*seconds}) : std::nullopt;
+}
 
 // A zone without a usable name is described by its offset. That holds for MySQL's SYSTEM, of which the server tells
 // only an abbreviation, and CST alone stands for three zones. To PostgreSQL, a name such as UTC+8 lies in the west.

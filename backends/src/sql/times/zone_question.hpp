@@ -5,9 +5,11 @@
 #include <string>
 
 #include "sql/statements.hpp"
-#include "waybill/table_model.hpp"
 
 namespace waybill::backends {
+
+/// Asks a server for the current offset of `zone` (empty: its own). Returns nullopt if it does not know that zone.
+[[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
 
 /// The zone in which the server's NOW() is.
 struct ServerZone {
@@ -33,9 +35,5 @@ class ZoneNeeded : public ConfigError {
 /// Returns whether the table got its first rules without an `init` for it, which would have asked for the zone. Such
 /// rules have no date, since they come from a script.
 [[nodiscard]] bool is_set_up_without_init(Statements& statements, const std::string& scope);
-
-/// Throws ZoneNeeded if an existing table's times would be read in the zone of a server that is not in UTC, and
-/// is_zone_settled() does not hold.
-void require_zone_of_table(Statements& statements, const TableModel& model, const std::string& scope);
 
 }  // namespace waybill::backends

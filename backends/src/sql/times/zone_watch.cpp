@@ -13,11 +13,11 @@
 #include <mutex>
 #include <set>
 
+#include "core/internal/wait.hpp"
 #include "sql/event_row.hpp"
 #include "sql/times/time_zone.hpp"
 #include "waybill/error.hpp"
 #include "waybill/lifecycle.hpp"
-#include "core/internal/wait.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -8,8 +8,8 @@
 #include "sqlite/recovery/sqlite_damage.hpp"
 
 #include "features/backup/backups.hpp"
-#include "sql/schema/drift.hpp"
 #include "features/salvage/sqlite_plan.hpp"
+#include "sql/schema/drift.hpp"
 #include "sqlite/sqlite_connection.hpp"
 #include "sqlite/sqlite_errors.hpp"
 #include "waybill_sql_sqlite.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-// Checks a SQLite file for damage. The check reads the pages itself (features/salvage/sqlite_page_check.hpp), and runs none of
-// the application's functions or collations, which this process may not have. "Definitions" are the rows of
+// Checks a SQLite file for damage. The check reads the pages itself (features/salvage/sqlite_page_check.hpp), and runs
+// none of the application's functions or collations, which this process may not have. "Definitions" are the rows of
 // sqlite_schema.
 
 #include "sqlite/schema/sqlite_own_tables.hpp"

@@ -6,12 +6,12 @@
 
 #include <fstream>
 
+#include "core/internal/notes.hpp"
 #include "features/backup/backups.hpp"
+#include "features/backup/sqlite_backup.hpp"
 #include "sql/counters.hpp"
 #include "sql/positions.hpp"
-#include "features/backup/sqlite_backup.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -18,13 +18,13 @@
 #include <filesystem>
 
 #include "common/file_descriptor.hpp"
+#include "core/internal/text.hpp"
+#include "features/salvage/sqlite_plan.hpp"
+#include "features/salvage/sqlite_salvage.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
 #include "sqlite/recovery/sqlite_wal_damage.hpp"
-#include "features/salvage/sqlite_plan.hpp"
-#include "features/salvage/sqlite_salvage.hpp"
 #include "sqlite/sqlite_connection.hpp"
-#include "core/internal/text.hpp"
 
 namespace waybill::sqlite {
 namespace {

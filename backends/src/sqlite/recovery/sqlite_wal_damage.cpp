@@ -16,8 +16,8 @@
 #include <fstream>
 
 #include "common/file_descriptor.hpp"
-#include "sqlite/recovery/sqlite_kept_copies.hpp"
 #include "features/salvage/sqlite_btree.hpp"
+#include "sqlite/recovery/sqlite_kept_copies.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {

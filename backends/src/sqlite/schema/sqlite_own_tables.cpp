@@ -3,9 +3,9 @@
 
 #include "sqlite/schema/sqlite_own_tables.hpp"
 
+#include "core/internal/notes.hpp"
 #include "sql/schema/table_maker.hpp"
 #include "sqlite/schema/sqlite_shape.hpp"
-#include "core/internal/notes.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -14,7 +14,6 @@
 
 #include "sql/counters.hpp"
 #include "sql/owed_events.hpp"
-#include "features/subscriptions/subscription_tables.hpp"
 #include "sql/referenced_rows.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "waybill_sql_sqlite.hpp"

@@ -7,10 +7,10 @@
 
 #include "sqlite/space/sqlite_drop_order.hpp"
 
-#include "sql/counters.hpp"
 #include "common/drop_classes.hpp"
-#include "sql/referenced_rows.hpp"
 #include "core/internal/rule_values.hpp"
+#include "sql/counters.hpp"
+#include "sql/referenced_rows.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

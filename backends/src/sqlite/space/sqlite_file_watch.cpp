@@ -11,9 +11,9 @@
 #include <algorithm>
 #include <thread>
 
+#include "core/internal/threads.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/sqlite_operations.hpp"
-#include "core/internal/threads.hpp"
 
 namespace waybill::sqlite {
 namespace {

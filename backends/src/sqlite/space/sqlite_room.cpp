@@ -10,8 +10,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "sql/counters.hpp"
 #include "features/salvage/sqlite_page_check.hpp"
+#include "sql/counters.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -8,10 +8,10 @@
 
 #include <sqlite3.h>
 
-#include "sql/counters.hpp"
-#include "features/adopted/column_times.hpp"
-#include "sqlite/sqlite_operations.hpp"
 #include "core/internal/wait.hpp"
+#include "features/adopted/column_times.hpp"
+#include "sql/counters.hpp"
+#include "sqlite/sqlite_operations.hpp"
 #include "waybill_sql_sqlite.hpp"
 
 namespace waybill::sqlite {

@@ -29,8 +29,8 @@
 #include <string_view>
 #include <utility>
 
-#include "waybill/detail/silence_timer.hpp"
 #include "core/internal/text.hpp"
+#include "waybill/detail/silence_timer.hpp"
 #include "waybill/transport.hpp"
 
 namespace waybill::detail {

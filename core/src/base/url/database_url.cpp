@@ -12,8 +12,8 @@
 
 #include "base/ascii.hpp"
 #include "base/secret.hpp"
-#include "core/internal/sqlite_in_memory.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/sqlite_in_memory.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill {

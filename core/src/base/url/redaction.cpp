@@ -11,8 +11,8 @@
 
 #include "base/ascii.hpp"
 #include "base/secret.hpp"
-#include "base/utf8.hpp"
 #include "base/url/database_url.hpp"
+#include "base/utf8.hpp"
 #include "core/internal/hash.hpp"
 #include "waybill/options.hpp"
 #include "waybill/url.hpp"

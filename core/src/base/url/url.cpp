@@ -9,10 +9,10 @@
 #include "base/secret.hpp"
 #include "base/url/database_url.hpp"
 #include "base/url/driver_options.hpp"
+#include "core/internal/quoting.hpp"
 #include "core/internal/text.hpp"
 #include "waybill/error.hpp"
 #include "waybill/limits.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill {
 namespace {

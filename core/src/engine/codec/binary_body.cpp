@@ -10,8 +10,8 @@
 #include <cstdint>
 
 #include "base/ascii.hpp"
-#include "engine/codec/envelope.hpp"
 #include "core/internal/text.hpp"
+#include "engine/codec/envelope.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {

@@ -15,10 +15,10 @@
 
 #include "base/ascii.hpp"
 #include "base/utf8.hpp"
+#include "core/internal/hash.hpp"
 #include "engine/codec/envelope.hpp"
 #include "engine/codec/json_object.hpp"
 #include "waybill/codec.hpp"
-#include "core/internal/hash.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
 

@@ -10,8 +10,8 @@
 
 #include "base/ascii.hpp"
 #include "base/utf8.hpp"
-#include "engine/codec/json_object.hpp"
 #include "core/internal/columns.hpp"
+#include "engine/codec/json_object.hpp"
 #include "waybill/options.hpp"
 
 namespace waybill {

@@ -14,10 +14,10 @@
 #include "base/ascii.hpp"
 #include "base/utf8.hpp"
 #include "core/internal/hash.hpp"
+#include "core/internal/quoting.hpp"
 #include "core/internal/text.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/origin.hpp"
-#include "core/internal/quoting.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill {

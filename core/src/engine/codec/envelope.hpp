@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "core/internal/fitted.hpp"
 #include "engine/codec/json_object.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/event.hpp"
-#include "core/internal/fitted.hpp"
 
 namespace waybill {
 

@@ -2,9 +2,9 @@
 
 #include "waybill/json.hpp"
 
+#include "core/internal/text.hpp"
 #include "engine/codec/json_object.hpp"
 #include "engine/codec/quick_json.hpp"
-#include "core/internal/text.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {

@@ -3,8 +3,8 @@
 
 #include "base/ascii.hpp"
 #include "base/utf8.hpp"
-#include "engine/codec/quick_json.hpp"
 #include "core/internal/text.hpp"
+#include "engine/codec/quick_json.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
-// The note through which operators pause, resume and try routes. features/admin/route_commands.cpp writes it, and each relay's
-// OperatorCommandPoller reads it.
+// The note through which operators pause, resume and try routes. features/admin/route_commands.cpp writes it, and each
+// relay's OperatorCommandPoller reads it.
 //
 // It holds:
 //

@@ -8,9 +8,10 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "engine/store/json_note.hpp"
+#include "core/internal/relay_list.hpp"
 #include "core/internal/source_notes.hpp"
 #include "core/internal/wording.hpp"
+#include "engine/store/json_note.hpp"
 
 namespace waybill {
 namespace {

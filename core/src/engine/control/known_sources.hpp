@@ -3,7 +3,7 @@
 // The store remembers which sources have been read into it. The list of running relays alone could not show that a
 // source has lost its last reader.
 
-#include "waybill/relay_list.hpp"
+#include "core/internal/relay_list.hpp"
 #include "waybill/source_state.hpp"
 
 namespace waybill {

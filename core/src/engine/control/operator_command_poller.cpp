@@ -4,10 +4,10 @@
 
 #include <utility>
 
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/wording.hpp"
 #include "engine/control/command_note.hpp"
 #include "engine/control/stored_name.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/wording.hpp"
 
 namespace waybill {
 namespace {
@@ -49,6 +49,24 @@ std::string pause_key(const nlohmann::json& commands, const RouteState& route) {
 
 std::optional<Pause> pause_of_route(const nlohmann::json& commands, const RouteState& route) {
   return parse_pause(member_at(commands, pause_key(commands, route)));
+}
+
+Pause pause_of(const Outage& outage) {
+  const Timestamp paused = outage.paused.value_or(outage.since);
+  return {{paused, "waybill",
+           "after " + format_age(age_of(outage.since, paused)) + " down, probed every " +
+               format_duration(outage.probe_interval) + " (" + outage.error + ")"},
+          outage.since};
+}
+
+void add_pauses(IEventRepository& store, std::vector<RouteState>& routes) {
+  const nlohmann::json commands = kCommandsNote.read(store);
+  const std::vector<Outage> outages = paused_destinations(store);
+  for (RouteState& route : routes) {
+    route.paused = pause_of_route(commands, route);
+    for (const Outage& outage : outages)
+      if (!route.paused && outage.key == Outage::key_of_route(route.pattern)) route.paused = pause_of(outage);
+  }
 }
 
 std::string pause_text(const Pause& pause) {

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "base/utf8.hpp"
+#include "core/internal/relay_list.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill {

@@ -1,11 +1,11 @@
 #pragma once
 // The comparisons of two listed relays that only a relay itself needs. Those for the views are declared in
-// waybill/relay_list.hpp.
+// core/internal/relay_list.hpp.
 
 #include <optional>
 #include <string>
 
-#include "waybill/relay_list.hpp"
+#include "core/internal/relay_list.hpp"
 
 namespace waybill {
 

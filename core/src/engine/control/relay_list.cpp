@@ -6,7 +6,7 @@
 // its id, which the kernel releases when the process ends. Further bytes stand for the routes that are served, and for
 // relays that run without being listed. relay_registration.hpp says more.
 
-#include "waybill/relay_list.hpp"
+#include "core/internal/relay_list.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -20,11 +20,11 @@
 #include <random>
 #include <utility>
 
+#include "core/internal/hash.hpp"
 #include "engine/control/relay_conflicts.hpp"
 #include "engine/control/relay_registration.hpp"
 #include "engine/control/stored_name.hpp"
 #include "engine/store/json_note.hpp"
-#include "core/internal/hash.hpp"
 #include "waybill/version.hpp"
 
 namespace waybill {

@@ -1,5 +1,5 @@
 #pragma once
-// A relay's own entry in the store's list of relays (waybill/relay_list.hpp).
+// A relay's own entry in the store's list of relays (core/internal/relay_list.hpp).
 //
 // An entry alone can't show that its relay still runs, since a relay that crashes leaves it behind. A relay on SQLite
 // therefore holds a lock on one byte of the directory of the database file. That writes nothing, is visible from other
@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/relay_list.hpp"
 #include "engine/control/standby.hpp"
-#include "waybill/relay_list.hpp"
 #include "waybill/store_traits.hpp"
 #include "waybill/telemetry.hpp"
 

@@ -9,14 +9,14 @@
 
 #include "base/ascii.hpp"
 #include "base/erased.hpp"
+#include "base/url/scheme_traits.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/redaction.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "engine/control/stored_name.hpp"
 #include "engine/flow/flow_constants.hpp"
 #include "engine/flow/noted_failing.hpp"
 #include "engine/store/json_note.hpp"
-#include "base/url/scheme_traits.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/redaction.hpp"
 
 namespace waybill {
 namespace {

@@ -4,10 +4,10 @@
 
 #include <nlohmann/json.hpp>
 
-#include "engine/store/json_note.hpp"
+#include "core/internal/fitted.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/wording.hpp"
-#include "core/internal/fitted.hpp"
+#include "engine/store/json_note.hpp"
 
 namespace waybill {
 namespace {

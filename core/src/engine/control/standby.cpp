@@ -5,9 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/internal/pacer.hpp"
+#include "core/internal/relay_list.hpp"
 #include "engine/control/relay_conflicts.hpp"
 #include "engine/control/relay_registration.hpp"
-#include "core/internal/pacer.hpp"
 
 namespace waybill {
 namespace {

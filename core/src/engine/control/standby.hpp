@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "waybill/relay_list.hpp"
+#include "core/internal/relay_list.hpp"
 #include "waybill/gate.hpp"
 #include "waybill/telemetry.hpp"
 

@@ -3,8 +3,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "engine/store/json_note.hpp"
 #include "core/internal/redaction.hpp"
+#include "engine/store/json_note.hpp"
 
 namespace waybill {
 

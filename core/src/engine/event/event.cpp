@@ -1,7 +1,7 @@
 #include "waybill/event.hpp"
 
-#include "engine/codec/json_object.hpp"
 #include "core/internal/long_texts.hpp"
+#include "engine/codec/json_object.hpp"
 
 namespace waybill {
 namespace {

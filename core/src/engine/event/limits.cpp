@@ -6,9 +6,9 @@
 #include <functional>
 
 #include "base/utf8.hpp"
-#include "engine/codec/envelope.hpp"
 #include "core/internal/byte_scan.hpp"
 #include "core/internal/checked_event.hpp"
+#include "engine/codec/envelope.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
 #include "waybill/scheduled_change.hpp"

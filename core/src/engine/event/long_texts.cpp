@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <array>
 
-#include "engine/codec/json_object.hpp"
 #include "core/internal/fitted.hpp"
+#include "engine/codec/json_object.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"
 

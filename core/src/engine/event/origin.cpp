@@ -4,8 +4,8 @@
 // recognized. The stored event that has a number is called its holder.
 //
 // A sender is known by the event's source and by its "origin", the name of the store that sent it first, which may be
-// unknown. A received event carries the origin in its remark (the "receipt", engine/codec/envelope.hpp). An event without a
-// receipt is a local one, and keeps its number.
+// unknown. A received event carries the origin in its remark (the "receipt", engine/codec/envelope.hpp). An event
+// without a receipt is a local one, and keeps its number.
 //
 // Copies of one store, as on devices made from one disk image, share its origin. Their events are told apart by their
 // time, because a relay sends the same microsecond each time.
@@ -17,8 +17,8 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "engine/codec/envelope.hpp"
 #include "core/internal/store_services.hpp"
+#include "engine/codec/envelope.hpp"
 #include "waybill/forwarding_repository.hpp"
 
 namespace waybill {

@@ -27,13 +27,6 @@ bool parse_on_dead_is_cancel(std::string_view text) {
   return word == "cancel";
 }
 
-/// DeliveryPolicy and Subscription have these members under the same names.
-template <class Owner>
-auto policy_members(Owner& owner) {
-  return std::tie(owner.retry, owner.rate, owner.breaker, owner.deadline, owner.cancel_dead, owner.pause_after,
-                  owner.every);
-}
-
 template <class Policy>
 auto* duration_named(Policy& policy, std::string_view key) {
   return key == "deadline"      ? &policy.deadline
@@ -112,16 +105,6 @@ void require_valid(const DeliveryPolicy& policy, std::optional<Duration> max_age
   if (max_age && *max_age <= Duration{0}) throw ConfigError("max_age: must be longer than 0");
   if (max_age && max_age <= policy.every)
     throw ConfigError("max_age: must be longer than `every`, or events would expire while they wait for their round");
-}
-
-DeliveryPolicy policy_of(const Subscription& subscription) {
-  DeliveryPolicy policy;
-  policy_members(policy) = policy_members(subscription);
-  return policy;
-}
-
-void set_policy(Subscription& subscription, const DeliveryPolicy& policy) {
-  policy_members(subscription) = policy_members(policy);
 }
 
 }  // namespace waybill

@@ -11,13 +11,70 @@
 // none until it has an outcome, is given back or times out. A "probe interval" is set for a destination that has stayed
 // down for `pause_after`, and admits one event in each interval.
 
-#include <algorithm>
+#include "waybill/gate.hpp"
 
+#include <algorithm>
+#include <bitset>
+
+#include "core/internal/wait.hpp"
+#include "engine/flow/destination_flow.hpp"
 #include "engine/flow/failure.hpp"
-#include "engine/flow/gate_state.hpp"
+#include "engine/flow/outage_note.hpp"
 #include "engine/flow/sender_load.hpp"
+#include "engine/flow/type_filter.hpp"
 
 namespace waybill {
+
+/// The state of one destination. When several stores deliver there, each has a Gate of its own, and all share this.
+struct Gate::Shared {
+  static constexpr std::size_t kRecentAttempts = 100;
+
+  Shared(BreakerOptions options, RateLimit limit) : breaker_options(options), rate(limit) {}
+
+  /// Stamps something that happens at `time` of the flow control. Each stamp has a higher sequence number than the last
+  /// and no earlier time, so the stamps of all workers are in one order.
+  SequencedTime stamp(Timestamp time) noexcept {
+    return last_sequenced_time = {std::max(last_sequenced_time.time, time), last_sequenced_time.sequence_number + 1};
+  }
+  [[nodiscard]] FlowSettings settings(Duration clock_offset, Duration timeout = {},
+                                      const RetryPolicy* retry = nullptr) const noexcept {
+    return {breaker_options, retry, timeout, clock_offset};
+  }
+  [[nodiscard]] FlowControl& whole() noexcept { return flow.whole_destination(); }
+  [[nodiscard]] Attempts count_attempts(std::span<const Outcome> outcomes, Timestamp store_time);
+  void add_to_tally(std::span<const Outcome> outcomes, Timestamp time);
+  /// Ends a run of failures, although this relay has delivered nothing there. `emptied_at` is set if the reason is that
+  /// no failed event is left in the store.
+  void end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
+
+  std::mutex mutex;
+  const BreakerOptions breaker_options;
+  RateLimit rate;
+  DestinationFlow flow;
+  std::shared_ptr<TypeFilter> type_filter;
+  SequencedTime last_sequenced_time{};  ///< The last result of stamp().
+
+  /// The number of the pass that has the destination to itself. Only one pass at a time is given out while the
+  /// destination is probed or ramps up, or for an event that may crash the relay. Other workers wait for that pass
+  /// until `exclusive_pass_until` at most.
+  std::uint64_t exclusive_pass_number{0};
+  Timestamp exclusive_pass_until{};
+  unsigned single_event_passes_left{0};  ///< This many further passes are for one event each. See Gate::isolate().
+  /// When a batch last ended without a success, unless one has succeeded since. A probe interval counts from then.
+  std::optional<Timestamp> last_unsuccessful_try;
+
+  // What has been reported so far, so that each change is reported once. Of `reported_state`, only the last error, the
+  // share of successes and `has_ceased_failing` are kept here.
+  DestinationState reported_state;
+  std::uint64_t attempt_count{0};  ///< Outcomes that found the destination down are not counted.
+  std::bitset<kRecentAttempts> recent_failures;
+  std::bitset<kRecentAttempts> recent_successes;
+  Tally batch_tally;  ///< The batches that have succeeded or failed, from which OutageWatch learns of outages.
+  std::uint64_t reported_outages{0};
+  bool is_reported_down{false};
+  bool is_reported_failing{false};
+};
+
 namespace {
 
 using flow_constants::kMaxProbeDuration;
@@ -40,6 +97,20 @@ constexpr Duration kShortestWaitAtUnknownEndpoint = std::chrono::seconds{30};
 
 bool is_tried(const Outcome& outcome) { return outcome.kind != Kind::not_attempted; }
 bool is_whole_destination_outage(const Outcome& one) { return one.kind == Kind::unavailable && !one.endpoint.any(); }
+
+EndpointFailureRuns lasting_runs_of(const DestinationFlow& flows, bool are_stored, Duration clock_offset) {
+  EndpointFailureRuns runs;
+  flows.for_each_flow_control([&](const FailureUnit& unit, const FlowControl& flow) {
+    if (flow.is_failure_run_lasting() && flow.is_failure_run_stored() == are_stored &&
+        runs.size() < kMaxStoredFailureRuns)
+      runs.push_back({unit, shifted_in_time(*flow.failure_run(), -clock_offset)});
+  });
+  return runs;
+}
+
+bool has_run_of(const EndpointFailureRuns& runs, const FailureUnit& unit) {
+  return std::any_of(runs.begin(), runs.end(), [&](const EndpointFailureRun& one) { return one.unit == unit; });
+}
 
 }  // namespace
 
@@ -428,6 +499,130 @@ DestinationState Gate::state() const {
   if (const std::optional<Timestamp> held = probe_interval_end(shared_->last_sequenced_time.time))
     state.next_try = std::max(state.next_try, std::optional(*held - clock_offset_));
   return state;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// The part of Gate through which an OutageWatch exchanges runs of failures with the store. A "run" is the series of
+// failures since the last delivery to a destination or to one of its endpoints. The flow control's time is ahead of the
+// store's by `clock_offset_`, so a run is shifted by that whenever it passes between the two.
+
+void Gate::Shared::end_failure_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at) {
+  FlowControl* const own = flow.find_or_add(unit);
+  if (own == nullptr) return;
+  if (own->is_failing()) reported_state.has_ceased_failing = true;
+  own->end_failure_run(emptied_at);
+  is_reported_failing = is_reported_failing && whole().is_failing();
+}
+
+Gate::Runs Gate::lasting_runs(bool are_stored) const {
+  const std::lock_guard lock(shared_->mutex);
+  return lasting_runs_of(shared_->flow, are_stored, clock_offset_);
+}
+
+std::optional<Duration> Gate::shortest_pause_of_runs(Timestamp now) const {
+  const std::lock_guard lock(shared_->mutex);
+  std::optional<Duration> shortest;
+  shared_->flow.for_each_flow_control([&](const FailureUnit&, const FlowControl& flow) {
+    if (!flow.failure_run()) return;
+    const Duration pause = flow.next_pause_length(now + clock_offset_, shared_->settings(clock_offset_));
+    shortest = std::min(shortest.value_or(pause), pause);
+  });
+  return shortest;
+}
+
+// A stored run is over once any relay has delivered since it began. A relay adds its own run only once, so another
+// relay can end the run by removing it.
+Gate::Runs Gate::runs_to_store(Runs stored, Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  std::erase_if(stored, [&](EndpointFailureRun& one) {
+    // A run that lies in the future was recorded before the clock was set back.
+    if (is_ahead(one.run.joined, now)) one.run = shifted_in_time(one.run, now - one.run.joined);
+    const FlowControl* const own = shared_->flow.find_or_add(one.unit);
+    if (own == nullptr || own->is_failure_run_over(shifted_in_time(one.run, clock_offset_))) return true;
+    if (own->failure_run()) one.run.merge(shifted_in_time(*own->failure_run(), -clock_offset_));
+    return false;
+  });
+  for (EndpointFailureRun& one : lasting_runs_of(shared_->flow, false, clock_offset_))
+    if (stored.size() < kMaxStoredFailureRuns && !has_run_of(stored, one.unit)) stored.push_back(std::move(one));
+  return stored;
+}
+
+bool Gate::adopt_runs(const Runs& stored) {
+  const std::lock_guard lock(shared_->mutex);
+  bool has_changed = false;
+  for (const EndpointFailureRun& own : lasting_runs_of(shared_->flow, true, clock_offset_)) {
+    if (has_run_of(stored, own.unit)) continue;
+    shared_->end_failure_run(own.unit, std::nullopt);
+    has_changed = true;
+  }
+  for (const EndpointFailureRun& one : stored) {
+    const FailureRun run = shifted_in_time(one.run, clock_offset_);
+    FlowControl* const own = shared_->flow.find_or_add(one.unit);
+    if (own == nullptr || own->is_failure_run_over(run)) continue;
+    has_changed = has_changed || own->failure_run() != run;
+    own->merge_stored_failure_run(run);
+  }
+  return has_changed;
+}
+
+bool Gate::end_idle_runs(Timestamp now, const std::function<bool(const FailureUnit&, bool)>& has_failed_events) {
+  constexpr std::size_t kMostAsked = 20;
+  std::vector<std::pair<FailureUnit, bool>> idle;
+  std::unique_lock lock(shared_->mutex);
+  const Timestamp asked_at = to_flow_time(now);
+  shared_->flow.for_each_flow_control([&](const FailureUnit& unit, const FlowControl& flow) {
+    if (flow.is_probe_overdue(asked_at) && idle.size() < kMostAsked) idle.emplace_back(unit, flow.is_failing());
+  });
+  lock.unlock();  // The function asks the store.
+  bool has_ended = false;
+  for (const auto& [unit, is_failing] : idle) {
+    if (has_failed_events(unit, is_failing)) continue;
+    const std::lock_guard again(shared_->mutex);
+    shared_->end_failure_run(unit, asked_at);
+    has_ended = true;
+  }
+  return has_ended;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// This part makes a destination with the setting `every` rest between its rounds, so that events gather in
+// the store and share their requests. During a rest nothing is claimed, so no event is leased and a stop loses nothing.
+//
+// A rest begins with the claim of a round's last events, and not with a later claim that finds nothing: while new
+// events come faster than requests end, there would be no such claim.
+
+// A claim that is not full proves little if something has kept due events from it. That may be an earlier event of
+// their aggregate under another pass, a limit on retries or on an endpoint, or the pause after a failure.
+void Gate::rest_after(Pass& pass, std::span<const Event> events, Timestamp now) {
+  if (rest_length_ == Duration{0}) return;
+  const std::lock_guard lock(shared_->mutex);
+  const Timestamp time = to_flow_time(now);
+  if (!events.empty()) {
+    has_sent_since_rest_ = true;
+    rest_end_ = {};  // Another worker may have begun a rest while this claim was made.
+  }
+  const bool may_be_limited =
+      !events.empty() && (pass.endpoints_ != nullptr || std::any_of(events.begin(), events.end(), is_retry));
+  const bool is_alone = pass.was_alone_ && open_pass_count_ == (events.empty() ? 0 : 1);
+  if (!pass.is_nothing_left_ || !is_alone || may_be_limited || !has_sent_since_rest_ ||
+      shared_->whole().has_last_attempt_failed())
+    return;
+  rest_end_ = next_retry_due_ > time ? std::min(next_retry_due_, time + rest_length_) : time + rest_length_;
+  has_sent_since_rest_ = false;
+  pass.has_begun_rest_ = true;
+}
+
+bool Gate::is_resting(Timestamp now) {
+  const std::lock_guard lock(shared_->mutex);
+  return to_flow_time(now) < rest_end_;
+}
+
+void Gate::end_rest_by(Timestamp due) {
+  if (rest_length_ == Duration{0}) return;
+  const std::lock_guard lock(shared_->mutex);
+  const Timestamp time = due + clock_offset_;
+  rest_end_ = std::min(rest_end_, time);
+  if (next_retry_due_ <= shared_->last_sequenced_time.time || time < next_retry_due_) next_retry_due_ = time;
 }
 
 }  // namespace waybill

@@ -20,9 +20,9 @@
 #include <utility>
 
 #include "base/utf8.hpp"
-#include "engine/codec/json_object.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/text.hpp"
+#include "engine/codec/json_object.hpp"
 #include "waybill/new_event.hpp"
 
 namespace waybill {

@@ -14,9 +14,9 @@
 #include <utility>
 
 #include "base/utf8.hpp"
-#include "engine/flow/outage_note.hpp"
 #include "core/internal/pacer.hpp"
 #include "core/internal/wait.hpp"
+#include "engine/flow/outage_note.hpp"
 
 namespace waybill {
 

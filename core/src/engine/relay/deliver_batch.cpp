@@ -5,9 +5,9 @@
 #include <set>
 #include <utility>
 
+#include "core/internal/shortest_try.hpp"
 #include "engine/flow/failure.hpp"
 #include "engine/relay/window.hpp"
-#include "core/internal/shortest_try.hpp"
 
 namespace waybill {
 namespace {

@@ -18,16 +18,108 @@
 #include "waybill/relay.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "base/invariant.hpp"
-#include "engine/relay/relay_impl.hpp"
-#include "engine/relay/route_setup.hpp"
 #include "core/internal/pacer.hpp"
 #include "core/internal/wording.hpp"
+#include "engine/relay/age_limit.hpp"
+#include "engine/relay/lane.hpp"
+#include "engine/relay/route_setup.hpp"
+#include "engine/relay/running.hpp"
+#include "engine/relay/undelivered_log.hpp"
+#include "waybill/outage.hpp"
 
 namespace waybill {
+
+class Relay::Impl {
+ public:
+  Impl(IEventRepository& repository, std::vector<Route> given_routes, RelayOptions options,
+       std::function<double()> random, ITelemetry& telemetry, LogSink log);
+
+  [[nodiscard]] StepResult step();
+  StepResult finish();
+  [[nodiscard]] bool is_settled() {
+    return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() && held_event_count() == 0;
+  }
+
+  [[nodiscard]] const RelayOptions& options() const noexcept { return options_; }
+
+  std::vector<Route> routes;
+  std::deque<Lane> lanes;  ///< There is one for each route that has a transport.
+  /// Another thread runs the sender of the only lane, while steps go on. Otherwise a step sends what it has claimed.
+  bool delivers_beside_steps{false};
+  InFlight in_flight;
+  std::uint64_t full_scan_requests{0};  ///< The number of calls of Relay::look_everywhere().
+
+ private:
+  [[nodiscard]] Timestamp last_known_time() noexcept {
+    return last_store_time_ = store_time_or(repository_, last_store_time_);
+  }
+  /// Returns the store's time, read anew only while the windows hold events. Their deliveries advance a gate's time, so
+  /// the gate would then mistake an old reading for a clock that was set back.
+  [[nodiscard]] Timestamp time_for_gates() { return held_event_count() > 0 ? last_known_time() : last_store_time_; }
+  [[nodiscard]] std::size_t held_event_count() {
+    std::size_t sum = 0;
+    for (Lane& lane : lanes) sum += lane.held_event_count();
+    return sum;
+  }
+  [[nodiscard]] const Route* route_of(std::string_view channel, const std::optional<std::string>& topic) const {
+    const std::size_t at = first_match(routes, channel, topic);
+    return at < routes.size() ? &routes[at] : nullptr;
+  }
+  /// One lane's part in a claim.
+  struct Share {
+    Lane* lane;
+    Gate::Pass pass;
+    std::vector<Event> events{};
+  };
+  [[nodiscard]] std::vector<Share> admit(ClaimRequest& request);
+  void divide(std::vector<Event> claimed, std::span<Share> shares, PendingSettlements& done);
+  void dispatch(std::vector<Event> claimed, std::vector<Share> shares);
+  [[nodiscard]] PendingSettlements new_settlements();
+  void recover_expired_leases(Timestamp now, StepResult& result);
+  void collect_settlements();
+  void settle_claim_and_dispatch(StepResult& result);
+  void queue_for_settlement(PendingSettlements done);
+  void mark_superseded(std::span<const Event> claimed);
+  void drop_superseded(PendingSettlements& outcomes);
+  void count_fenced(const Settlement& settlement, const PendingSettlements::EventInfo& origin, StepResult& result);
+  [[nodiscard]] std::vector<Event> settle_and_claim(const ClaimRequest& request, StepResult& result);
+  void settle(PendingSettlements& outcomes, StepResult& result);
+  void retry_locked_settlements(StepResult& result);
+  void schedule_locked_retry(StepResult& result) const;
+  void apply_settle_statuses(PendingSettlements& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
+  [[nodiscard]] StepResult finalize_step_result(StepResult result);
+  void log(LogLevel level, const std::string& line) const;
+
+  IEventRepository& repository_;
+  const StoreTraits traits_{repository_.store_traits()};
+  RelayOptions options_;
+  std::function<double()> random_;
+  ITelemetry& telemetry_;
+  LogSink log_;
+  PendingSettlements unsettled_;  ///< The outcomes that the next call of the store records.
+  /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
+  PendingSettlements locked_settlements_;
+  Timestamp last_locked_retry_at_{};
+  Duration locked_retry_delay_{0};
+  StepResult unreported_counts_;  ///< The counts of outcomes that no step has returned yet.
+  /// Deliveries have become slow or outlasted kMaxWaitInWindow, so claim_slow_events() must not wait until the relay is
+  /// idle.
+  bool has_slow_events_{false};
+  std::optional<Timestamp> next_lease_recovery_at_;
+  Timestamp last_store_time_{};
+  UndeliveredLog undelivered_log_;
+  AgeLimit age_limit_{traits_};
+  std::size_t claim_count_{0};
+  double waste_limit_{0};                   ///< See Lane::Context.
+  std::optional<OutageWatch> own_outages_;  ///< See RelayOptions::outages.
+};
+
 namespace {
 
 /// Most locks are those of another relay or of the heartbeat, and last for one commit.
@@ -382,6 +474,85 @@ void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<
 
 void Relay::Impl::log(LogLevel level, const std::string& line) const {
   if (log_) log_(level, line);
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Asks a relay's lanes what its next claim may take, and hands each of them its route's share of the claimed events. A
+// worker of a runner has one lane. A Relay that a program steps by itself may have several.
+
+PendingSettlements Relay::Impl::new_settlements() {
+  PendingSettlements done;
+  if (std::any_of(routes.begin(), routes.end(), [](const Route& route) { return route.max_age.has_value(); }))
+    done.on_settlement = std::bind_front(&AgeLimit::record_settlement, &age_limit_);
+  return done;
+}
+
+// One claim serves all routes, because a store can pass over the events of other routes quickly only for as long as
+// its claims name the same ones.
+std::vector<Relay::Impl::Share> Relay::Impl::admit(ClaimRequest& request) {
+  request.full_scan = full_scan_requests;
+  if (options_.partitions) request.partitions = options_.partitions();
+  std::size_t most = request.partitions.bits != 0 ? options_.claim.limit : 0;
+  const Timestamp now = time_for_gates();
+  std::vector<Share> shares;
+  for (const Route& route : routes) {
+    if (route.max_age && options_.stopwatch) age_limit_.observe_clock(now, options_.stopwatch());
+    if (!route.transport) {
+      request.routes.push_back({route.pattern, false});
+      continue;
+    }
+    Lane& lane = lanes[shares.size()];
+    if (shares.emplace_back(Share{&lane, lane.admit(request, most, now)}).pass.is_single()) most = 1;
+  }
+  request.limit = std::min(request.limit, most);
+  return shares;
+}
+
+// With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
+// of its aggregate is released for a later claim.
+void Relay::Impl::divide(std::vector<Event> claimed, std::span<Share> shares, PendingSettlements& done) {
+  if (shares.size() == 1) {
+    shares.front().events = std::move(claimed);
+    return;
+  }
+  std::map<std::pair<std::string, std::string>, const Route*> routes_of_aggregates;
+  for (Event& event : claimed) {
+    const Route* const route = route_of(event.publish_channel, event.topic);
+    const auto share = std::ranges::find(shares, route, [](const Share& one) { return &one.lane->route(); });
+    const Route*& first =
+        routes_of_aggregates.try_emplace({event.aggregate_type, event.aggregate_id}, route).first->second;
+    if (first != route && options_.claim.ordering == Ordering::aggregate) first = nullptr;
+    if (share == shares.end())
+      done.release(event);
+    else if (first == nullptr)
+      share->lane->release(event, done);
+    else
+      share->events.push_back(std::move(event));
+  }
+}
+
+void Relay::Impl::dispatch(std::vector<Event> claimed, std::vector<Share> shares) {
+  PendingSettlements done = new_settlements();
+  const std::size_t count = claimed.size();
+  divide(std::move(claimed), shares, done);
+  // The routes take turns in going first, since a slow one may use up the time of those after it.
+  std::rotate(shares.begin(), shares.begin() + static_cast<std::ptrdiff_t>(claim_count_++ % shares.size()),
+              shares.end());
+  bool has_work = false;
+  for (auto& [lane, pass, events] : shares) {
+    const Timestamp now = last_known_time();
+    const Route& route = lane->route();
+    if (route.max_age && options_.stopwatch) age_limit_.observe_clock(now, options_.stopwatch());
+    if (route.max_age) age_limit_.cancel_too_old(events, route, options_, now, done);
+    // The row gets this limit with its first failure, so an event that arrives at once costs no write for it.
+    for (Event& event : events) event.max_retry_count = attempt_limit(route, traits_, event.id, event.max_retry_count);
+    has_work = lane->add(std::move(events), count, std::move(pass), now, done);
+    if (delivers_beside_steps || !has_work) continue;
+    while (has_work) has_work = lane->deliver(Duration{0});
+    lane->take_settlements(last_known_time(), done);
+  }
+  queue_for_settlement(std::move(done));
+  if (has_work) options_.on_work();
 }
 
 }  // namespace waybill

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/utf8.hpp"
-#include "engine/relay/pending_settlements.hpp"
 #include "core/internal/wording.hpp"
+#include "engine/relay/pending_settlements.hpp"
 #include "waybill/telemetry.hpp"
 #include "waybill/time.hpp"
 

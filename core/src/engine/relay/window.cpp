@@ -16,12 +16,12 @@
 #include <utility>
 
 #include "base/invariant.hpp"
-#include "engine/event/aggregate_hash.hpp"
-#include "engine/flow/failure.hpp"
-#include "waybill/detail/byte_budget.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/long_texts.hpp"
 #include "core/internal/masked_answer.hpp"
+#include "engine/event/aggregate_hash.hpp"
+#include "engine/flow/failure.hpp"
+#include "waybill/detail/byte_budget.hpp"
 
 namespace waybill {
 namespace {
@@ -35,6 +35,12 @@ bool stops_aggregate(const ClaimSettings& terms, const Event& event, const Outco
       terms.condition.was_failing ? outcome.kind == Outcome::Kind::rejected : makes_event_dead(event, outcome);
   return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
          !(terms.dead_head == DeadHead::skip && dies);
+}
+
+/// Returns whether the arrival of `follower` would show that `event` has failed through its own fault. An event for
+/// another address or handler does not, if the failure may be an outage of just this one.
+bool is_evidence_against(const Event& event, const Outcome& outcome, const Event& follower, ConditionAtClaim at_claim) {
+  return (is_failed_attempt(outcome) && !at_claim.was_failing) || FailureUnit::of(event, outcome).has(follower);
 }
 
 }  // namespace
@@ -473,6 +479,207 @@ void Window::set_ready(Entry& entry, bool is_ready) {
     return one->sequence_number < entry.sequence_number;
   });
   is_ready ? ready_entries_.insert(place, &entry) : ready_entries_.erase(place);
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// This part tries the "followers" of a failing event, which are the later events of its aggregate.
+//
+// Only another event can show whether a failure is the event's fault or the destination's, and with order there may be
+// no other event than those. The flow control says when to try them, and the Lane then claims them with the failing
+// event, the "head". The head is sent first. If it fails again, its outcome is held back, and the followers are sent
+// one at a time until one of them does not fail:
+//
+//  - If that one has arrived, all before it are dead. They may not be sent again, for they would come out of order.
+//  - Otherwise the head's failure is an ordinary one, and the followers go back to the store as if they were not sent.
+//
+// A follower that is refused for overload is never passed, since the probe's own pace may be the cause. It is sent once
+// more after a pause, or each probe might meet the receiver's rate limit at the same follower.
+//
+// All these outcomes end together, so they are recorded in one transaction.
+
+bool Window::is_probed(const Aggregate& aggregate) noexcept {
+  return aggregate.first != nullptr && aggregate.first->probe.scale != 0;
+}
+
+// The followers of a probe wait for their head however long that takes, and then have the probe's time.
+Duration Window::start_deadline_of(const Entry& entry) noexcept {
+  using namespace flow_constants;
+  const Entry& head = *entry.aggregate->first;
+  if (head.probe.scale == 0 || head.state == State::waiting) return entry.claim->settings.start_deadline;
+  if (head.state == State::under_way) return Duration::max();
+  const Duration silence = is_failed_attempt(head.outcome) ? Duration{0} : head.times.ended_at - head.times.started_at;
+  return head.times.ended_at - std::min(silence, kLongestCountedSilence) +
+         std::min<Duration>(head.probe.scale * kTimePerProbeScale, kLongestFollowerProbe);
+}
+
+// Makes the follower wait again, if it may be sent once more within the probe's time. A batch is never paced. If the
+// head was refused for overload too, this may be an outage, and a longer probe would more often meet its end.
+void Window::postpone_follower(Entry& follower, Duration now) {
+  Outcome& outcome = follower.outcome;
+  const Duration due = now + std::max(outcome.retry_after.value_or(Duration{0}), flow_constants::kProbeOverloadPause);
+  const bool may_wait = follower.ticket.start.supports_pacing && !follower.aggregate->first->outcome.overloaded;
+  if (may_wait && !follower.not_before && due < start_deadline_of(follower)) {
+    follower.state = State::waiting;
+    follower.not_before = due;
+    outcome = {};
+  } else if (may_be_fault_of_event(outcome)) {
+    outcome = Outcome::not_attempted(std::move(outcome.reason));
+  }
+}
+
+// Returns true while the probe goes on. Otherwise the outcomes are final, and the caller ends their events.
+bool Window::continue_probe(Aggregate& aggregate, Duration now) {
+  Entry& head = *aggregate.first;
+  const auto is_throttled = [&](const Entry& one) { return &one != &head && one.outcome.overloaded; };
+  std::size_t failures = 0;
+  Entry* next = &head;
+  for (; next != nullptr && next->state == State::awaiting_predecessor && next->probe.may_be_passed &&
+         may_be_fault_of_event(next->outcome) && !is_throttled(*next);
+       next = next->next_in_aggregate)
+    ++failures;
+  if (failures == 0) return false;
+  if (next != nullptr && next->state == State::awaiting_predecessor && is_throttled(*next))
+    postpone_follower(*next, now);
+  if (next != nullptr && next->state == State::under_way) return true;
+  if (next != nullptr && next->state == State::waiting) {
+    bool goes_on = failures <= head.probe.scale * flow_constants::kFollowersPerProbeScale;
+    for (const Entry* one = &head; goes_on && one != next; one = one->next_in_aggregate)
+      goes_on = is_evidence_against(*one->claimed, one->outcome, *next->claimed, head.claim->settings.condition);
+    if (goes_on) set_ready(*next, true);
+    if (goes_on) return true;
+  }
+  const bool has_arrived = next != nullptr && next->outcome.kind == Outcome::Kind::delivered;
+  if (has_arrived && gate_ != nullptr) gate_->note_bad_event(*head.claimed, flow_time_at_zero_ + now);
+  for (Entry* one = &head; one != next; one = one->next_in_aggregate) {
+    Outcome& outcome = one->outcome;
+    if (outcome.kind == Outcome::Kind::rejected) continue;
+    if (has_arrived) {
+      outcome.kind = Outcome::Kind::rejected;
+      outcome.reason += "; a later event of its aggregate has arrived";
+    } else if (one != &head) {
+      outcome = Outcome::not_attempted(std::move(outcome.reason));
+    }
+  }
+  return false;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Checks the invariants of a Window (the buffer of claimed events) by recounting its events. All decisions to claim and
+// to record rest on counts and links that are updated incrementally, and a wrong one would otherwise show much later,
+// as a relay that stands still.
+
+void Window::check_invariants() const {
+  if (!are_invariant_checks_enabled()) return;
+  WindowLoad counted;
+  for (const Claim& claim : claims_) {
+    const WindowLoad before = counted;
+    for (const Entry& entry : claim.entries) {
+      counted.waiting += entry.state == State::waiting || entry.state == State::awaiting_predecessor ? 1 : 0;
+      counted.under_way += entry.state == State::under_way ? 1 : 0;
+      counted.ready_to_record += entry.state == State::ended ? 1 : 0;
+      counted.retries += entry.state < State::ended && is_retry(*entry.claimed) ? 1 : 0;
+      counted.ready += entry.is_ready ? 1 : 0;
+      invariant(!entry.is_ready || entry.state == State::waiting, "only an event that waits is ready");
+    }
+    invariant(claim.open_event_count == counted.waiting_or_under_way() - before.waiting_or_under_way(),
+              "a claim counts its open events");
+    invariant(claim.ended_indexes.size() == counted.ready_to_record - before.ready_to_record,
+              "a claim lists its ended events");
+    counted.bytes += claim.bytes;
+  }
+  invariant(load_.waiting == counted.waiting && load_.under_way == counted.under_way &&
+                load_.ready_to_record == counted.ready_to_record,
+            "a window counts its events by their states");
+  invariant(load_.retries == counted.retries, "a window counts its retries");
+  invariant(load_.bytes == counted.bytes, "a window's bytes are those of its claims");
+  invariant(ready_entries_.size() == counted.ready, "each ready event is in the queue");
+  invariant(std::is_sorted(ready_entries_.begin(), ready_entries_.end(),
+                           [](auto* a, auto* b) { return a->sequence_number < b->sequence_number; }),
+            "ready events are queued in the order of their claims");
+  std::size_t linked = 0;
+  for (const auto& [hash, aggregate] : aggregates_) linked += check_and_count_entries(aggregate);
+  invariant(linked == counted.waiting_or_under_way(), "each open event is in the list of its aggregate");
+}
+
+std::size_t Window::check_and_count_entries(const Aggregate& aggregate) {
+  std::size_t count = 0;
+  std::size_t under_way = 0;
+  std::size_t ready = 0;
+  const Entry* before = nullptr;
+  for (const Entry* entry = aggregate.first; entry != nullptr;
+       before = entry, entry = entry->next_in_aggregate, ++count) {
+    invariant(entry->previous_in_aggregate == before &&
+                  (before == nullptr || before->sequence_number < entry->sequence_number),
+              "an aggregate's events are linked in their order");
+    invariant(entry->state < State::ended, "an event that has ended has left its aggregate");
+    invariant(
+        !entry->is_ready || before == nullptr || (is_probed(aggregate) && before->state == State::awaiting_predecessor),
+        "only the first event of an aggregate is ready, or the next one of a probe");
+    ready += entry->is_ready ? 1 : 0;
+    under_way += entry->state == State::under_way ? 1 : 0;
+  }
+  invariant(before != nullptr && before == aggregate.last, "an aggregate has events, and knows its last one");
+  invariant(under_way == aggregate.in_flight_count, "an aggregate counts its events under way");
+  invariant(under_way > 0 || ready == 1, "an aggregate with nothing under way has an event that is ready");
+  return count;
+}
+
+// ---------------------------------------------------------------------------------------------------------------------
+// Only a BatchSender calls these two.
+
+std::vector<BegunEvent*> Window::begin_batch() {
+  const Duration now = stopwatch_time();
+  const std::lock_guard lock(mutex_);
+  std::vector<BegunEvent*> batch;
+  const auto claim =
+      std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open_event_count > 0; });
+  if (claim == claims_.end()) return batch;
+  // All batches of a claim share one time budget. Once a tenth of it is used, the remaining events are given back: a
+  // batch with much less than the budget could fail for want of time, and that would cost attempts.
+  if (!claim->settings.probe_roles.empty()) claim->first_batch_began_at = now;  // A probe has its own limit of time.
+  const Duration used =
+      std::max(Duration{0}, now - claim->first_batch_began_at.emplace(claim->first_batch_began_at.value_or(now)));
+  if (used > claim->settings.budget_per_delivery / 10) release_waiting_events(*claim, now);
+  const std::size_t most = std::min(claim->next_batch_limit, claim->open_event_count);
+  batch.reserve(most);
+  for (auto entry = claim->entries.begin(); entry != claim->entries.end() && batch.size() < most; ++entry) {
+    if (entry->state != State::waiting || (is_probed(*entry->aggregate) && !entry->is_ready)) continue;
+    const Gate::Decision answer = try_to_begin(*entry, most, now);
+    if (answer == Gate::Decision::give_back) continue;
+    if (answer != Gate::Decision::begun) break;
+    entry->budget = claim->settings.budget_per_delivery - used;
+    entry->times.is_batched_with_previous = !batch.empty();
+    batch.push_back(&*entry);
+  }
+  return batch;
+}
+
+// Ends a batch in three passes. Events that were not attempted wait again, for a next batch of at most `next` events.
+// Then come the successes, and the rest last, so that the flow control sees the batch's failures next to a success.
+void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
+  const Duration now = stopwatch_time();
+  const std::lock_guard lock(mutex_);
+  const auto for_each = [&](const auto& is_meant, const auto& end) {
+    for (std::size_t at = 0; at < batch.size(); ++at)
+      if (Entry& entry = static_cast<Entry&>(*batch[at]); entry.state == State::under_way && is_meant(outcomes[at]))
+        end(entry, outcomes[at]);
+  };
+  const auto ends = [&](Entry& entry, Outcome& outcome) { finish(entry, std::move(outcome), now); };
+  for_each([](const Outcome& one) { return one.kind == Outcome::Kind::not_attempted && !one.claim_again; },
+           [&](Entry& entry, Outcome& outcome) {
+             entry.outcome = std::move(outcome);
+             return_to_waiting(entry, now);
+           });
+  for_each([](const Outcome& one) { return one.kind == Outcome::Kind::delivered; }, ends);
+  for_each([](const Outcome&) { return true; }, ends);
+  Claim& claim = *static_cast<Entry*>(batch.front())->claim;
+  // Only a probe leaves an event of the batch open, and that needs a further batch.
+  const auto is_open = [](BegunEvent* one) { return static_cast<Entry*>(one)->state == State::awaiting_predecessor; };
+  if (next == 0 && std::any_of(batch.begin(), batch.end(), is_open)) next = 1;
+  claim.next_batch_limit = next;
+  if (next == 0) release_waiting_events(claim, now);
+  // A whole batch is worth a commit of its own.
+  load_.must_record_now = true;
 }
 
 }  // namespace waybill

@@ -8,6 +8,7 @@
 
 #include "core/internal/removal_rules.hpp"
 #include "core/internal/rule_values.hpp"
+#include "core/internal/store_services.hpp"
 
 namespace waybill {
 namespace {
@@ -42,6 +43,32 @@ Retention retention_by(const StoreRules& rules, Retention own, std::span<const s
   apply("archive-after", own.archive_after);
   apply("purge-after", own.purge_after);
   return own;
+}
+
+void require_consistent(const Retention& retention) {
+  const auto [archive_after, purge_after] = retention;
+  // Elsewhere an age of 0 often means "off", and here it would delete everything.
+  if (std::min(archive_after.value_or(Duration{1}), purge_after.value_or(Duration{1})) <= Duration{0})
+    throw ConfigError("archive-after and purge-after must be above 0; leave them unset to keep events for ever");
+  if (archive_after && purge_after && *purge_after < *archive_after)
+    throw ConfigError("purge-after is shorter than archive-after (" + format_duration(*purge_after) + " and " +
+                      format_duration(*archive_after) +
+                      "), so events would be deleted and never archived; both count from when an event has finished");
+}
+
+// Throws ConfigError if the ages contradict each other, or if the table does not allow archiving or purging. The counts
+// with a limit of 0 are made only to see whether the store refuses them as `invalid`.
+void check_retention(const Retention& retention, IEventRepository& store) {
+  require_consistent(retention);
+  const char* setting = "archive-after";
+  try {
+    if (retention.archive_after) (void)store.services().count_due(Removal::archive, store.now(), 0);
+    setting = "purge-after";
+    if (retention.purge_after) (void)store.services().count_due(Removal::purge, store.now(), 0);
+  } catch (const StorageError& error) {
+    // Other errors of the store are left to the code that runs into them first.
+    if (error.code() == ErrorCode::invalid) throw ConfigError(std::string{setting} + ": " + error.what());
+  }
 }
 
 std::string value_by(const StoreRules& rules, const StoreTraits& store, std::string_view name, const std::string& own,

@@ -12,14 +12,14 @@
 #include <utility>
 
 #include "base/utf8.hpp"
-#include "engine/rules/ruled_options.hpp"
-#include "engine/store/json_note.hpp"
-#include "core/internal/background_maintenance.hpp"
 #include "core/internal/choice.hpp"
 #include "core/internal/notes.hpp"
+#include "core/internal/quoting.hpp"
+#include "core/internal/removal_rules.hpp"
 #include "core/internal/rule_values.hpp"
 #include "core/internal/wording.hpp"
-#include "core/internal/quoting.hpp"
+#include "engine/rules/ruled_options.hpp"
+#include "engine/store/json_note.hpp"
 
 namespace waybill {
 namespace {

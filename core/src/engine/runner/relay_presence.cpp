@@ -6,8 +6,9 @@
 
 #include <utility>
 
-#include "core/internal/store_services.hpp"
 #include "core/internal/partition_lease.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/store_services.hpp"
 #include "engine/write_once/shared.hpp"
 
 namespace waybill {

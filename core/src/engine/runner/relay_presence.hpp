@@ -6,8 +6,9 @@
 // as usual. Two relays conflict ("are rivals") if their routes overlap, at least one is write-once, and they do not
 // share one set of partitions.
 
-#include "engine/control/relay_registration.hpp"
 #include "core/internal/periodic_task.hpp"
+#include "core/internal/relay_list.hpp"
+#include "engine/control/relay_registration.hpp"
 #include "waybill/store.hpp"
 #include "waybill/write_once.hpp"
 

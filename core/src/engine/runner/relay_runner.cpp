@@ -3,6 +3,7 @@
 
 #include "waybill/relay_runner.hpp"
 
+#include "core/internal/relay_list.hpp"
 #include "engine/control/operator_command_poller.hpp"
 #include "engine/runner/relay_presence.hpp"
 #include "engine/runner/runner.hpp"

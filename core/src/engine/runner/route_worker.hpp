@@ -1,9 +1,9 @@
 #pragma once
 // The kind of worker that claims, delivers and records the events of a route.
 
+#include "core/internal/store_services.hpp"
 #include "engine/runner/delivery_pool.hpp"
 #include "engine/runner/relay_worker.hpp"
-#include "core/internal/store_services.hpp"
 #include "engine/write_once/partition_holder.hpp"
 
 namespace waybill {

@@ -11,15 +11,15 @@
 #include <exception>
 #include <system_error>
 
+#include "core/internal/owner.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/threads.hpp"
 #include "engine/relay/route_setup.hpp"
 #include "engine/relay/stop_request.hpp"
 #include "engine/runner/route_worker.hpp"
 #include "engine/runner/unknown_commit_tracker.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/threads.hpp"
-#include "core/internal/owner.hpp"
-#include "waybill/writer_findings.hpp"
 #include "engine/write_once/shared.hpp"
+#include "waybill/writer_findings.hpp"
 
 namespace waybill {
 

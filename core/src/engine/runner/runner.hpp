@@ -6,11 +6,11 @@
 #include <thread>
 #include <utility>
 
+#include "core/internal/connection_pool.hpp"
+#include "core/internal/periodic_task.hpp"
 #include "engine/runner/drain_coordinator.hpp"
 #include "engine/runner/heartbeat.hpp"
 #include "engine/runner/idle_workers.hpp"
-#include "core/internal/connection_pool.hpp"
-#include "core/internal/periodic_task.hpp"
 #include "engine/write_once/partition_holder.hpp"
 
 namespace waybill {

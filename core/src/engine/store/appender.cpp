@@ -8,10 +8,10 @@
 
 #include "base/utf8.hpp"
 #include "core/internal/checked_event.hpp"
+#include "core/internal/memory_budget.hpp"
 #include "core/internal/ordered_append.hpp"
 #include "core/internal/store_requests.hpp"
 #include "core/internal/threads.hpp"
-#include "core/internal/memory_budget.hpp"
 
 namespace waybill {
 namespace {

@@ -6,9 +6,9 @@
 #include <map>
 #include <utility>
 
-#include "engine/store/queries.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/store_requests.hpp"
+#include "engine/store/queries.hpp"
 
 namespace waybill::detail {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "engine/store/default_services.hpp"
 #include "core/internal/store_requests.hpp"
 #include "core/internal/store_services.hpp"
+#include "engine/store/default_services.hpp"
 
 namespace waybill {
 

@@ -7,9 +7,10 @@
 #include <map>
 #include <tuple>
 
-#include "engine/store/queries.hpp"
 #include "core/internal/ages.hpp"
 #include "core/internal/notes.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "engine/store/queries.hpp"
 #include "waybill/store_logic.hpp"
 
 namespace waybill::detail {

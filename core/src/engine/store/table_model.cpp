@@ -5,9 +5,9 @@
 #include <set>
 
 #include "base/ascii.hpp"
-#include "waybill/binary_body.hpp"
 #include "core/internal/columns.hpp"
 #include "core/internal/table_mapping.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
 #include "waybill/limits.hpp"

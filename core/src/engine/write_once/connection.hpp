@@ -1,10 +1,10 @@
 #pragma once
 // The store connection of a write-once relay, which updates each event's row only once, after the delivery.
 
-#include "engine/relay/running.hpp"
 #include "core/internal/store_services.hpp"
-#include "waybill/forwarding_repository.hpp"
+#include "engine/relay/running.hpp"
 #include "engine/write_once/shared.hpp"
+#include "waybill/forwarding_repository.hpp"
 
 namespace waybill::write_once {
 

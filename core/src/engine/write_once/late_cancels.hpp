@@ -8,8 +8,8 @@
 
 #include <set>
 
-#include "engine/relay/running.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "engine/relay/running.hpp"
 
 namespace waybill::write_once {
 

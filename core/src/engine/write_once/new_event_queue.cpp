@@ -13,9 +13,9 @@
 #include <iterator>
 #include <utility>
 
+#include "core/internal/store_services.hpp"
 #include "engine/relay/running.hpp"
 #include "waybill/detail/byte_budget.hpp"
-#include "core/internal/store_services.hpp"
 #include "waybill/endpoint.hpp"
 
 namespace waybill::write_once {

@@ -3,8 +3,8 @@
 
 #include "waybill/write_once.hpp"
 
-#include "core/internal/store_services.hpp"
 #include "core/internal/owner.hpp"
+#include "core/internal/store_services.hpp"
 #include "engine/write_once/connection.hpp"
 
 namespace waybill {

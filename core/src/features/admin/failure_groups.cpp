@@ -9,9 +9,10 @@
 #include <tuple>
 #include <unordered_map>
 
-#include "features/admin/search.hpp"
 #include "core/internal/hash.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "core/internal/text.hpp"
+#include "features/admin/search.hpp"
 
 namespace waybill::admin {
 namespace {

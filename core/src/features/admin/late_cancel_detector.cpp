@@ -12,14 +12,13 @@
 #include <algorithm>
 #include <thread>
 
-#include "features/subscriptions/inspection.hpp"
 #include "core/internal/notes.hpp"
-#include "waybill/relay_list.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/with_subscriptions.hpp"
-#include "waybill/health.hpp"
 #include "core/internal/partition_lease.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/store_services.hpp"
 #include "engine/write_once/late_cancels.hpp"
+#include "features/subscriptions/inspection.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill {
 namespace {
@@ -50,8 +49,7 @@ bool does_write_once_relay_hold_lease(IEventRepository& store) try {
 }  // namespace
 
 LateCancelDetector::SubscriptionByEventId LateCancelDetector::read_leased_deliveries() const {
-  if constexpr (kWithSubscriptions)
-    if (has_readable_subscriptions(store_)) return subscribed::leased_deliveries(store_, subscription_);
+  if (has_readable_subscriptions(store_)) return subscribed::leased_deliveries(store_, subscription_);
   return {};
 }
 

@@ -6,13 +6,14 @@
 #include <algorithm>
 #include <set>
 
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/unreadable_type.hpp"
+#include "core/internal/wait.hpp"
 #include "features/admin/late_cancel_detector.hpp"
 #include "features/admin/search.hpp"
 #include "features/subscriptions/inspection.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/unreadable_type.hpp"
 #include "waybill/health.hpp"
-#include "core/internal/wait.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -60,13 +61,11 @@ class ManualChange {
       if (std::string why = apply_by_event_number(number); !why.empty())
         result_.refused.emplace_back(number, std::move(why));
     if (request_.numbers.empty()) apply_by_search(request_.search);
-    if constexpr (kWithSubscriptions) {
-      try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
-        if (change_ == ChangeKind::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
-          deliveries_.fan_out_new_events();
-      } catch (const StorageError&) {
-        // The events are cancelled, and the next relay does the rest.
-      }
+    try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
+      if (change_ == ChangeKind::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
+        deliveries_.fan_out_new_events();
+    } catch (const StorageError&) {
+      // The events are cancelled, and the next relay does the rest.
     }
     if (late_cancel_detector_) report_late_cancels();
     return std::move(result_);
@@ -84,13 +83,11 @@ class ManualChange {
   std::size_t change_matching_events(const EventFilter& filter, std::size_t limit) {
     if (change_ == ChangeKind::send) return store_.make_due(filter, limit);
     const bool retries = change_ == ChangeKind::retry;
-    if constexpr (kWithSubscriptions) {
-      if (is_one_of_many_subscriptions_ && filter.ids)
-        return retries ? deliveries_.requeue(subscription_, *filter.ids)
-                       : deliveries_.cancel(subscription_, *filter.ids, request_.reason);
-      if (Subscriptions all{store_}; !subscription_.empty())
-        return retries ? all.requeue(subscription_, filter) : all.cancel(subscription_, filter, request_.reason);
-    }
+    if (is_one_of_many_subscriptions_ && filter.ids)
+      return retries ? deliveries_.requeue(subscription_, *filter.ids)
+                     : deliveries_.cancel(subscription_, *filter.ids, request_.reason);
+    if (Subscriptions all{store_}; !subscription_.empty())
+      return retries ? all.requeue(subscription_, filter) : all.cancel(subscription_, filter, request_.reason);
     return retries ? store_.requeue(filter, limit) : store_.cancel(filter, request_.reason, limit);
   }
 
@@ -114,12 +111,10 @@ class ManualChange {
   }
 
   /// Deliveries that a relay has taken are cancelled too, so that those which it gives back or fails to deliver end.
-  void cancel_leased_deliveries([[maybe_unused]] EventFilter filter, const std::vector<std::int64_t>& ids) {
+  void cancel_leased_deliveries(EventFilter filter, const std::vector<std::int64_t>& ids) {
     if (ids.empty()) return;
-    if constexpr (kWithSubscriptions) {
-      filter.ids = ids;
-      Subscriptions{store_}.cancel(subscription_, filter, request_.reason + kLateCancelReasonSuffix);
-    }
+    filter.ids = ids;
+    Subscriptions{store_}.cancel(subscription_, filter, request_.reason + kLateCancelReasonSuffix);
   }
 
   void report_late_cancels() {
@@ -168,18 +163,16 @@ class ManualChange {
 
   /// Sends events again that the route `subscriptions:` has finished. That route sends nothing, so they are queued for
   /// the subscriptions that had them. Counts and returns the ids of those that any subscription will get.
-  std::set<std::int64_t> requeue_for_subscriptions([[maybe_unused]] std::span<const Event> events) {
+  std::set<std::int64_t> requeue_for_subscriptions(std::span<const Event> events) {
     std::set<std::int64_t> queued;
-    if constexpr (kWithSubscriptions) {
-      if (events.empty() || !has_readable_subscriptions(store_)) return queued;
-      if (!request_.dry_run) deliveries_.fan_out_new_events();
-      std::map<std::string, std::vector<std::int64_t>> had;
-      for (const auto& [id, deliveries] : deliveries_.deliveries_of(events))
-        for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) had[one.subscription].push_back(id);
-      for (const auto& [name, ids] : had)
-        for (const std::int64_t id : name.empty() ? ids : deliveries_.replay(name, ids, request_.dry_run))
-          queued.insert(id);
-    }
+    if (events.empty() || !has_readable_subscriptions(store_)) return queued;
+    if (!request_.dry_run) deliveries_.fan_out_new_events();
+    std::map<std::string, std::vector<std::int64_t>> had;
+    for (const auto& [id, deliveries] : deliveries_.deliveries_of(events))
+      for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) had[one.subscription].push_back(id);
+    for (const auto& [name, ids] : had)
+      for (const std::int64_t id : name.empty() ? ids : deliveries_.replay(name, ids, request_.dry_run))
+        queued.insert(id);
     result_.changed += queued.size();
     if (!queued.empty() && request_.progress && !request_.dry_run) request_.progress(result_.changed);
     return queued;
@@ -409,15 +402,13 @@ class DeliveryChange {
 };
 
 ChangeResult change_by_event_numbers(SubscriptionDeliveries& access, ChangeKind change, const ChangeRequest& request) {
-  if constexpr (kWithSubscriptions) {
-    const Search& search = request.search;
-    if (search.subscription.empty() && !search.routes_only &&
-        (change == ChangeKind::cancel || search.with_deliveries) && has_readable_subscriptions(access.store())) {
-      DeliveryChange deliveries(access, change, request);
-      ChangeResult result = ManualChange{access, change, request}.run();
-      deliveries.run(result);
-      return result;
-    }
+  const Search& search = request.search;
+  if (search.subscription.empty() && !search.routes_only && (change == ChangeKind::cancel || search.with_deliveries) &&
+      has_readable_subscriptions(access.store())) {
+    DeliveryChange deliveries(access, change, request);
+    ChangeResult result = ManualChange{access, change, request}.run();
+    deliveries.run(result);
+    return result;
   }
   return ManualChange{access, change, request}.run();
 }

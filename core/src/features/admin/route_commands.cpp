@@ -2,26 +2,25 @@
 // the command into the store, where each relay's OperatorCommandPoller reads it. A pause therefore also holds for
 // relays that start later. engine/control/command_note.hpp has the format.
 
-#include "core/internal/route_commands.hpp"
-
 #include <algorithm>
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <thread>
 #include <utility>
 
-#include "features/admin/search.hpp"
-#include "engine/control/command_note.hpp"
-#include "engine/store/json_note.hpp"
-#include "features/subscriptions/transaction.hpp"
-#include "waybill/health.hpp"
 #include "core/internal/quoting.hpp"
 #include "core/internal/redaction.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/subscription_commands.hpp"
+#include "core/internal/wording.hpp"
+#include "engine/control/command_note.hpp"
+#include "engine/store/json_note.hpp"
+#include "features/admin/search.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill {
 namespace {
-
-constexpr std::size_t kMaxPauseReasonBytes = 1000;
 
 std::vector<RouteState> known_routes(IEventRepository& store, const DestinationCommand& command) {
   std::vector<RouteState> known = saved_routes(store).value_or(std::vector<RouteState>{});
@@ -31,19 +30,6 @@ std::vector<RouteState> known_routes(IEventRepository& store, const DestinationC
   for (const auto& entry : commands.items())
     if (parse_pause(entry.value())) add_route({RoutePattern::parse(entry.key()), entry.key()}, known);
   return known;
-}
-
-/// Returns none to a database user who has been granted only the tables of routes.
-std::vector<std::string> subscription_names(IEventRepository& store) {
-  std::vector<std::string> names;
-  if constexpr (kWithSubscriptions)
-    if (has_readable_subscriptions(store))
-      for (const Subscription& one : Subscriptions{store}.all()) names.push_back(one.name);
-  return names;
-}
-
-void require_short_reason(const DestinationCommand& command) {
-  if (command.reason.size() > kMaxPauseReasonBytes) throw ConfigError("the reason has more than 1000 bytes");
 }
 
 /// Returns the destinations that the command names. Throws ConfigError if one is unknown.
@@ -129,37 +115,9 @@ bool make_retries_due(IEventRepository& store, const CommandedDestination& one) 
 
 }  // namespace
 
-Subscription require_subscription(IEventRepository& store, const std::string& name) {
-  if (std::optional<Subscription> found = Subscriptions{store}.find(name)) return *std::move(found);
-  throw ConfigError("there is no subscription '" + redact_url(name) + "'; " +
-                    name_advice(name, subscription_names(store)));
-}
-
-CommandedDestination command_subscription(IEventRepository& store, const std::string& name,
-                                          const DestinationCommand& command) {
-  require_short_reason(command);
-  if (command.kind == DestinationCommand::Kind::resume)
-    return {name, {}, Subscriptions{store}.resume(name, command.by)};
-  CommandedDestination result;
-  subscribed::Catalog catalog;
-  subscribed::write_txn(store, catalog, [&](subscribed::Transaction& txn) {
-    subscribed::SubscriptionDefinition one = catalog.get(name);
-    std::optional<Subscription::Pause>& paused = one.subscription.paused;
-    const subscribed::SubscriptionProgress* progress = txn.progress(one.id);
-    // The members are the name, no pattern, `changed` and `down`. Neither `pause` nor `try` changes a paused one.
-    result = {
-        name,
-        {},
-        !paused,
-        progress != nullptr && (progress->down_since || progress->failing_since || progress->endpoints_paused > 0)};
-    if (!paused && command.kind == DestinationCommand::Kind::pause)
-      paused = {txn.now, printable_line(command.by), printable_line(command.reason)};
-    if (paused) result.paused = Pause{*paused};
-    if (!result.changed) return;
-    if (!paused) ++one.probe_request_count;
-    txn.save_definition(one);
-  });
-  return result;
+void require_short_reason(const DestinationCommand& command) {
+  constexpr std::size_t kMaxPauseReasonBytes = 1000;
+  if (command.reason.size() > kMaxPauseReasonBytes) throw ConfigError("the reason has more than 1000 bytes");
 }
 
 CommandResult apply_command(IEventRepository& store, const DestinationCommand& command) {
@@ -175,9 +133,7 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
       return !commands.is_null();
     });
   for (CommandedDestination& one : result.destinations) {
-    if constexpr (kWithSubscriptions) {
-      if (one.pattern.empty()) one = command_subscription(store, one.name, command);
-    }
+    if (one.pattern.empty()) one = command_subscription(store, one.name, command);
     if (!one.pattern.empty() && command.kind == DestinationCommand::Kind::resume &&
         resume_destination(store, Outage::key_of_route(RoutePattern::parse(one.pattern)), command.by))
       one.changed = true;
@@ -195,24 +151,6 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
 bool is_relay_listed(IEventRepository& store) {
   const std::vector<ListedRelay> relays = listed_relays(store);
   return std::any_of(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers));
-}
-
-Pause pause_of(const Outage& outage) {
-  const Timestamp paused = outage.paused.value_or(outage.since);
-  return {{paused, "waybill",
-           "after " + format_age(age_of(outage.since, paused)) + " down, probed every " +
-               format_duration(outage.probe_interval) + " (" + outage.error + ")"},
-          outage.since};
-}
-
-void add_pauses(IEventRepository& store, std::vector<RouteState>& routes) {
-  const nlohmann::json commands = kCommandsNote.read(store);
-  const std::vector<Outage> outages = paused_destinations(store);
-  for (RouteState& route : routes) {
-    route.paused = pause_of_route(commands, route);
-    for (const Outage& outage : outages)
-      if (!route.paused && outage.key == Outage::key_of_route(route.pattern)) route.paused = pause_of(outage);
-  }
 }
 
 }  // namespace waybill

@@ -8,13 +8,14 @@
 #include <utility>
 
 #include "base/ascii.hpp"
+#include "core/internal/choice.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/subscription_commands.hpp"
+#include "core/internal/text.hpp"
 #include "engine/relay/age_limit.hpp"
 #include "engine/store/queries.hpp"
 #include "features/subscriptions/inspection.hpp"
 #include "waybill/detail/byte_budget.hpp"
-#include "core/internal/choice.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/text.hpp"
 #include "waybill/health.hpp"
 #include "waybill/json.hpp"
 
@@ -334,18 +335,14 @@ void merge_deliveries(SubscriptionDeliveries& access, const Search& search, cons
 
 }  // namespace
 
-std::vector<std::string> failing_subscriptions([[maybe_unused]] IEventRepository& store,
-                                               [[maybe_unused]] const Search& search) {
-  if constexpr (kWithSubscriptions)
-    if (search.subscription.empty() && !search.routes_only && has_readable_subscriptions(store))
-      return subscribed::names_with_held_deliveries(store);
+std::vector<std::string> failing_subscriptions(IEventRepository& store, const Search& search) {
+  if (search.subscription.empty() && !search.routes_only && has_readable_subscriptions(store))
+    return subscribed::names_with_held_deliveries(store);
   return {};
 }
 
 std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const Search& search, const Page& page) {
-  if constexpr (kWithSubscriptions) {
-    if (!search.subscription.empty()) return access.query(search.subscription, search.filter, page);
-  }
+  if (!search.subscription.empty()) return access.query(search.subscription, search.filter, page);
   return access.store().query(search.filter, page);
 }
 
@@ -434,10 +431,7 @@ void Search::keep_only(StatusSet statuses) {
 void Search::set_subscription(IEventRepository& store, const std::string& name) {
   if (!subscription.empty() && subscription != name)
     throw ConfigError("the search is about the subscription " + subscription + ", so it can't be about another one");
-  if constexpr (kWithSubscriptions)
-    subscription = require_subscription(store, name).name;
-  else
-    throw ConfigError("this build has no subscriptions");
+  subscription = require_subscription(store, name).name;
   // For a subscription, the status `expired` does not refer to leases. It selects the deliveries that have exceeded
   // max_age, which appear as cancelled with a fixed reason.
   if (!std::exchange(filter.lease_expired, false)) return;

@@ -1,11 +1,10 @@
 #pragma once
 // The search functions that the implementations of waybill/admin.hpp share.
 
+#include "core/internal/text.hpp"
+#include "core/internal/wording.hpp"
 #include "features/subscriptions/subscription_deliveries.hpp"
 #include "waybill/admin.hpp"
-#include "core/internal/text.hpp"
-#include "core/internal/with_subscriptions.hpp"
-#include "core/internal/wording.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill {

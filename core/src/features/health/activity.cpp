@@ -3,10 +3,9 @@
 #include <algorithm>
 #include <map>
 
+#include "core/internal/route_history.hpp"
 #include "features/subscriptions/history.hpp"
 #include "waybill/admin.hpp"
-#include "core/internal/route_history.hpp"
-#include "core/internal/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill {
@@ -33,10 +32,8 @@ AttemptsWithIds attempts_at_route(IEventRepository& store, const std::string& pa
 }
 
 /// Returns the newest first.
-AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& store,
-                                         [[maybe_unused]] const std::string& name) {
-  AttemptsWithIds attempts;
-  if constexpr (kWithSubscriptions) attempts = subscribed::attempts_in_history(store, name);
+AttemptsWithIds attempts_at_subscription(IEventRepository& store, const std::string& name) {
+  AttemptsWithIds attempts = subscribed::attempts_in_history(store, name);
   std::stable_sort(attempts.begin(), attempts.end(),
                    [](const auto& a, const auto& b) { return a.first.time > b.first.time; });
   return attempts;
@@ -44,8 +41,8 @@ AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& stor
 
 /// Returns the number of deliveries in the last minute. `attempts` has the newest first, and each is one line of the
 /// subscription's history, which stands for the events of one batch. The history is a ring of pages
-/// (features/subscriptions/history.hpp), so that of a busy subscription covers less than a minute. If the ring seems to be full,
-/// the count is extrapolated from `reach`, the time that it does cover.
+/// (features/subscriptions/history.hpp), so that of a busy subscription covers less than a minute. If the ring seems to
+/// be full, the count is extrapolated from `reach`, the time that it does cover.
 std::uint64_t deliveries_per_minute(const AttemptsWithIds& attempts, Timestamp now) {
   constexpr Duration kMinute = std::chrono::minutes{1};
   constexpr std::size_t kLinesOfFullRing = subscribed::kHistoryPagesPerRing;  // A page holds one line at least.

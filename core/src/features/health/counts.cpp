@@ -5,14 +5,11 @@
 
 #include <algorithm>
 #include <map>
-#include <tuple>
 
-#include "features/health/holdups.hpp"
-#include "engine/store/queries.hpp"
-#include "features/subscriptions/inspection.hpp"
-#include "waybill/backlog_age.hpp"
 #include "core/internal/store_services.hpp"
-#include "core/internal/with_subscriptions.hpp"
+#include "engine/store/queries.hpp"
+#include "features/health/holdups.hpp"
+#include "waybill/backlog_age.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill {
@@ -64,9 +61,8 @@ std::vector<Event> correct_ages(IEventRepository& store, StoreCounts& counts) {
   return sample;
 }
 
-void count_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unused]] StoreCounts& counts) {
-  if constexpr (kWithSubscriptions)
-    if (has_readable_subscriptions(store)) counts.subscriptions = Subscriptions{store}.stats();
+void count_subscriptions(IEventRepository& store, StoreCounts& counts) {
+  if (has_readable_subscriptions(store)) counts.subscriptions = Subscriptions{store}.stats();
 }
 
 }  // namespace
@@ -77,15 +73,6 @@ Backlog aged_backlog(IEventRepository& store) {
   const Timestamp now = store.now();
   backlog.oldest = oldest_waiting_since(backlog.oldest, store.sample_backlog(admin::kBacklogSampleSize), now);
   return backlog;
-}
-
-bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
-  try {
-    if constexpr (kWithSubscriptions) return Subscriptions{store}.any();
-  } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
-  }
-  return false;
 }
 
 void count_backlog(IEventRepository& store, StoreCounts& counts) {
@@ -135,34 +122,6 @@ StoreCounts count_unfinished(IEventRepository& store) {
   counts.is_sampled = sampled < counts.backlog.depth();
   count_subscriptions(store, counts);
   return counts;
-}
-
-// Reads the subscriptions and their health again, but keeps the backlog figures of the last count, which are costly. A
-// subscription with another creation time is a new one of the same name, and inherits no figures.
-void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unused]] StoreCounts& counts) {
-  if constexpr (kWithSubscriptions) {
-    std::vector<SubscriptionStats> renewed;
-    if (!has_readable_subscriptions(store)) return counts.subscriptions.clear();
-    std::map<std::string_view, const SubscriptionStats*> by_name;
-    for (const SubscriptionStats& one : counts.subscriptions) by_name.emplace(one.subscription.name, &one);
-    for (subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store)) {
-      SubscriptionStats& one = renewed.emplace_back(std::move(condition.stats));
-      if (const auto old = by_name.find(one.subscription.name); old != by_name.end()) {
-        const SubscriptionStats& counted = *old->second;
-        if (counted.created == one.created)
-          std::tie(one.waiting, one.retrying, one.dead, one.oldest, one.scheduled) =
-              std::tie(counted.waiting, counted.retrying, counted.dead, counted.oldest, counted.scheduled);
-      }
-      one.is_stalled = subscribed::is_stalled(one, counts.time);
-      // As in Subscriptions::stats(), a destination for which nothing waits is not down. But a failure since the count
-      // shows that something does.
-      if (one.waiting + one.retrying > 0 || one.last_error_time >= counts.time) continue;
-      one.down_since.reset();
-      one.endpoints_paused = 0;
-      one.endpoints.clear();
-    }
-    counts.subscriptions = std::move(renewed);
-  }
 }
 
 StoreTotals totals_of(const StoreCounts& counts) {

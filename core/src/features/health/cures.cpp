@@ -4,9 +4,9 @@
 
 #include "base/ascii.hpp"
 #include "core/internal/error_marks.hpp"
-#include "waybill/relay_list.hpp"
-#include "waybill/health.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/relay_list.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill {
 namespace {

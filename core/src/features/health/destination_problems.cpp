@@ -4,10 +4,11 @@
 #include <algorithm>
 #include <cmath>
 
-#include "features/health/holdups.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/wording.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/wording.hpp"
+#include "features/health/holdups.hpp"
+#include "waybill/admin.hpp"
 
 namespace waybill::admin {
 

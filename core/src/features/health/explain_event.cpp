@@ -5,11 +5,10 @@
 #include <algorithm>
 #include <map>
 
+#include "core/internal/wording.hpp"
 #include "features/health/holdups.hpp"
 #include "features/subscriptions/deliveries.hpp"
 #include "features/subscriptions/inspection.hpp"
-#include "core/internal/with_subscriptions.hpp"
-#include "core/internal/wording.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/writer_findings.hpp"
 
@@ -176,20 +175,18 @@ std::vector<Problem> explain_event(IEventRepository& store, const Event& event, 
       for (const Finding& finding : findings != nullptr ? *findings : writer_findings(store))
         if (finding.level == Finding::Level::error) explanations.push_back(admin::table_problem(finding));
   }
-  if constexpr (kWithSubscriptions) {
-    if (!has_readable_subscriptions(store)) return explanations;
-    std::map<std::string, Delivery> deliveries;
-    for (const Delivery& delivery : Subscriptions{store}.deliveries_of(event))
-      deliveries.emplace(delivery.subscription, delivery);
-    if (deliveries.empty()) return explanations;
-    Event bare = event;  // It is copied for each delivery.
-    bare.event_payload = {};
-    // With nullptr, has_relay() asks for a relay that serves subscriptions.
-    const bool has_relay = inspector.has_relay(nullptr) || inspector.do_unlisted_relays_deliver();
-    for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store, &event))
-      if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())
-        admin::explain_for_subscription(inspector, bare, its->second, condition, has_relay, explanations);
-  }
+  if (!has_readable_subscriptions(store)) return explanations;
+  std::map<std::string, Delivery> deliveries;
+  for (const Delivery& delivery : Subscriptions{store}.deliveries_of(event))
+    deliveries.emplace(delivery.subscription, delivery);
+  if (deliveries.empty()) return explanations;
+  Event bare = event;  // It is copied for each delivery.
+  bare.event_payload = {};
+  // With nullptr, has_relay() asks for a relay that serves subscriptions.
+  const bool has_relay = inspector.has_relay(nullptr) || inspector.do_unlisted_relays_deliver();
+  for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store, &event))
+    if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())
+      admin::explain_for_subscription(inspector, bare, its->second, condition, has_relay, explanations);
   return explanations;
 }
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <array>
 
+#include "core/internal/saved_routes.hpp"
 #include "features/subscriptions/subscription_deliveries.hpp"
-#include "core/internal/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill {
@@ -20,7 +20,7 @@ constexpr auto kHandoverStates = std::to_array<std::pair<std::string_view, std::
     {"delivered", &Handover::delivered},
 });
 
-[[maybe_unused]] std::size_t& count_of_state(Handover& handover, Delivery::State state) {
+std::size_t& count_of_state(Handover& handover, Delivery::State state) {
   switch (state) {
     case Delivery::State::dead:
       return handover.dead;
@@ -70,11 +70,9 @@ std::map<std::int64_t, Handover> admin::handovers_of(SubscriptionDeliveries& acc
     handovers[event.id] = {};
     if (!event.archived) kept.push_back(event);
   }
-  if constexpr (kWithSubscriptions)
-    if (!kept.empty() && has_readable_subscriptions(access.store()))
-      for (const auto& [id, deliveries] : access.deliveries_of(kept))
-        for (const SubscriptionDeliveries::DeliverySummary& one : deliveries)
-          ++count_of_state(handovers[id], one.state);
+  if (!kept.empty() && has_readable_subscriptions(access.store()))
+    for (const auto& [id, deliveries] : access.deliveries_of(kept))
+      for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) ++count_of_state(handovers[id], one.state);
   return handovers;
 } catch (const StorageError& error) {
   // An account may have been granted the events alone.

@@ -11,15 +11,17 @@
 #include <map>
 #include <set>
 
-#include "features/health/holdups.hpp"
-#include "features/retention/late_retention.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/wording.hpp"
 #include "engine/control/known_sources.hpp"
 #include "engine/flow/outage_note.hpp"
 #include "engine/store/queries.hpp"
+#include "features/health/holdups.hpp"
+#include "features/health/stalls.hpp"
+#include "features/retention/late_retention.hpp"
 #include "features/subscriptions/inspection.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/with_subscriptions.hpp"
-#include "core/internal/wording.hpp"
+#include "waybill/admin.hpp"
 
 namespace waybill {
 namespace {
@@ -110,16 +112,13 @@ bool concerns_destination(const Problem& problem, const DestinationHealth& desti
          problem.destination->is_subscription == destination.is_subscription;
 }
 
-void add_subscription_blockages([[maybe_unused]] IEventRepository& store,
-                                [[maybe_unused]] const admin::StoreInspector& inspector, StoreHealth& health) {
+void add_subscription_blockages(IEventRepository& store, const admin::StoreInspector& inspector, StoreHealth& health) {
   if (health.subscriptions.empty()) return;
-  if constexpr (kWithSubscriptions) {
-    std::map<std::string_view, const DestinationHealth*> by_name;
-    for (const DestinationHealth& one : health.subscriptions) by_name.emplace(one.name, &one);
-    for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store))
-      if (const auto its = by_name.find(condition.stats.subscription.name); its != by_name.end())
-        inspector.add_blockage_problems(condition, *its->second, health.problems);
-  }
+  std::map<std::string_view, const DestinationHealth*> by_name;
+  for (const DestinationHealth& one : health.subscriptions) by_name.emplace(one.name, &one);
+  for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store))
+    if (const auto its = by_name.find(condition.stats.subscription.name); its != by_name.end())
+      inspector.add_blockage_problems(condition, *its->second, health.problems);
 }
 
 /// Adds `suspect` for destinations at which the same events have been failing for a while. A destination counts as
@@ -128,14 +127,13 @@ void add_suspect_destinations(IEventRepository& store, Timestamp now, StoreHealt
   std::optional<StoredOutages> noted;
   for (auto* list : {&health.routes, &health.subscriptions})
     for (DestinationHealth& one : *list) {
-      if (one.status > DestinationStatus::stalled || age_of(one.oldest.value_or(now), now) < subscribed::kStalledAfter)
-        continue;
+      if (one.status > DestinationStatus::stalled || !admin::Movement{one.oldest}.is_stalled_at(now)) continue;
       if (!noted) noted = edit_outages(store, [](StoredOutages& /*only read*/) {});
       const std::string key = one.is_subscription ? Outage::key_of_subscription(one.key)
                                                   : Outage::key_of_route(RoutePattern::parse(one.key));
       Timestamp since = now;
       for (const EndpointFailureRun& unit : stored_failure_runs(*noted, key)) since = std::min(since, unit.run.since);
-      if (now - since < subscribed::kStalledAfter) continue;
+      if (!admin::Movement{since}.is_stalled_at(now)) continue;
       one.status = DestinationStatus::stalled;
       Problem& problem = health.problems.emplace_back(Problem{Problem::Kind::suspect, one.name, one, since});
       (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;

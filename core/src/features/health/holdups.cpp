@@ -6,16 +6,20 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
+#include "core/internal/quoting.hpp"
+#include "core/internal/relay_list.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/wording.hpp"
 #include "engine/control/relay_registration.hpp"
 #include "engine/store/queries.hpp"
+#include "features/health/stalls.hpp"
 #include "features/subscriptions/inspection.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/with_subscriptions.hpp"
-#include "core/internal/wording.hpp"
-#include "core/internal/quoting.hpp"
+#include "waybill/admin.hpp"
+#include "waybill/backlog_age.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -72,6 +76,13 @@ void keep_earlier_of_aggregate(const Event& event, std::vector<Event>& events) {
     return one.id >= event.id || one.aggregate_id != event.aggregate_id || one.aggregate_type != event.aggregate_type;
   });
   std::sort(events.begin(), events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+}
+
+/// A route that is known to be held back has its own explanation, and a rate may well be slower than one a minute.
+bool is_expected_to_deliver(const RouteState& route) {
+  const DestinationState& state = route.destination;
+  return !route.paused && route.rate.empty() && !state.down_since && !state.failing_since &&
+         state.endpoints_paused == 0;
 }
 
 }  // namespace
@@ -147,6 +158,44 @@ bool StoreInspector::is_lease_abandoned(const ListedRelay* holder, const Lease& 
   const auto is_newer = [&](const ListedRelay& relay) { return relay.delivers() && relay.started > lease.since; };
   return holder != nullptr ? !holder->running || is_newer(*holder)
                            : std::any_of(relays_.begin(), relays_.end(), is_newer);
+}
+
+bool is_active_relay_of(const ListedRelay& relay, const RouteState& route) {
+  const auto is_it = [&](const ListedRoute& own) { return !own.stands_by && own.pattern == route.pattern.to_string(); };
+  return relay.running && std::ranges::any_of(relay.routes, is_it);
+}
+
+// It judges by results alone. A relay's entry in the list is no proof of work: a frozen process keeps its lock, and one
+// on a full disk can't even record its error.
+std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) {
+  constexpr std::size_t kRowsCheckedBefore = 100;
+  const auto has_had_time = [&](const ListedRelay& relay) {
+    return is_active_relay_of(relay, route) && Movement{relay.started, {}, route.every}.is_stalled_at(now_);
+  };
+  if (!is_expected_to_deliver(route) || std::ranges::none_of(relays_, has_had_time)) return std::nullopt;
+  Movement movement{.every = route.every};
+  // Only the first event of an aggregate is sure to have its turn.
+  std::set<std::pair<std::string_view, std::string_view>> aggregates;
+  const Event* oldest = nullptr;
+  for (const Event& event : backlog_sample()) {
+    if (!holds_aggregate(event, now_)) continue;
+    const bool is_first = aggregates.emplace(event.aggregate_type, event.aggregate_id).second;
+    if (route_of(event) != &route) continue;
+    const bool is_claimed = event.publish_status == Status::in_progress;
+    if (is_claimed && event.lock_until > now_) return std::nullopt;
+    movement.last_move = std::max(movement.last_move, event.last_publish_time);
+    const Timestamp due = std::max(waiting_since(event), event.next_retry_time.value_or(Timestamp{}));
+    if (!is_first || (oldest != nullptr && due >= movement.waiting_since) || (!is_claimed && is_blocker(event)))
+      continue;
+    oldest = &event;
+    movement.waiting_since = due;
+  }
+  if (oldest == nullptr || !movement.is_stalled_at(now_)) return std::nullopt;
+  if (explain_partition(*oldest, route) || predecessor_of(*oldest, route)) return std::nullopt;
+  // A relay that works through an old backlog has just sent the events before the first one that waits.
+  for (const Event& event : store_.query({}, {kRowsCheckedBefore, true, oldest->id, false}))
+    if (route_of(event) == &route) movement.last_move = std::max(movement.last_move, event.last_publish_time);
+  return movement.is_stalled_at(now_) ? movement.waiting_since : std::nullopt;
 }
 
 Problem StoreInspector::explain_lease(const Event& event) const {
@@ -422,10 +471,9 @@ std::vector<Problem> find_blockage_problems(IEventRepository& store, const std::
   for (const RouteState& route : inspector.routes()) destinations.push_back(destination_health_of(route, 0));
   std::vector<Problem> problems;
   inspector.add_blockage_problems(destinations, problems);
-  if constexpr (kWithSubscriptions)
-    if (has_readable_subscriptions(store))
-      for (const subscribed::SubscriptionHealth& one : subscribed::inspect_subscriptions(store))
-        inspector.add_blockage_problems(one, waybill::destination_of(one.stats), problems);
+  if (has_readable_subscriptions(store))
+    for (const subscribed::SubscriptionHealth& one : subscribed::inspect_subscriptions(store))
+      inspector.add_blockage_problems(one, waybill::destination_of(one.stats), problems);
   return problems;
 }
 

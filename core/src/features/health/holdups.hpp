@@ -6,9 +6,9 @@
 #include <span>
 #include <vector>
 
-#include "waybill/relay_list.hpp"
-#include "waybill/health.hpp"
 #include "core/internal/partition_lease.hpp"
+#include "core/internal/relay_list.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::subscribed {
 struct SubscriptionHealth;

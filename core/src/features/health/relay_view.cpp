@@ -2,9 +2,9 @@
 
 #include <map>
 
+#include "core/internal/relay_list.hpp"
 #include "features/health/holdups.hpp"
 #include "features/subscriptions/inspection.hpp"
-#include "core/internal/with_subscriptions.hpp"
 
 namespace waybill {
 namespace {
@@ -55,14 +55,12 @@ RelayList read_relay_list(IEventRepository& store) {
   RelayList list{inspector.now(), inspector.relays()};
   LeaseHolders holders;
   list.more_leases = !count_claimed_events(store, list.now, holders);
-  if constexpr (kWithSubscriptions) {
-    if (has_readable_subscriptions(store))
-      for (const subscribed::BatchLease& lease : subscribed::leases_of_subscriptions(store)) {
-        const ListedRelay* relay = inspector.relay_of_lease_owner(lease.owner);
-        count_leased(holders[relay != nullptr ? relay->owner : lease.owner], lease.event_ids.size(), lease.period.since,
-                     lease.period.until, list.now);
-      }
-  }
+  if (has_readable_subscriptions(store))
+    for (const subscribed::BatchLease& lease : subscribed::leases_of_subscriptions(store)) {
+      const ListedRelay* relay = inspector.relay_of_lease_owner(lease.owner);
+      count_leased(holders[relay != nullptr ? relay->owner : lease.owner], lease.event_ids.size(), lease.period.since,
+                   lease.period.until, list.now);
+    }
   for (auto& [owner, holder] : holders) {
     holder.owner = owner;
     list.leases.push_back(std::move(holder));

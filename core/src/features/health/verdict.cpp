@@ -6,11 +6,11 @@
 #include <algorithm>
 #include <array>
 
-#include "features/health/holdups.hpp"
 #include "core/internal/notes.hpp"
-#include "core/internal/with_subscriptions.hpp"
-#include "core/internal/wording.hpp"
 #include "core/internal/wait.hpp"
+#include "core/internal/wording.hpp"
+#include "features/health/holdups.hpp"
+#include "waybill/subscriptions.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill {
@@ -260,8 +260,7 @@ HealthFacts read_health_facts(IEventRepository& store, std::span<const std::stri
   facts.past_losses = recent_losses(store, facts, Duration::max());
   try {
     facts.health = read_health(store, facts, {}, sources);
-    if (kWithSubscriptions && facts.subscriptions.empty() && !notes::kSubscriptions.read(store).empty())
-      facts.unwatched = "subscriptions";
+    if (facts.subscriptions.empty() && Subscriptions{store}.any()) facts.unwatched = "subscriptions";
   } catch (const StorageError& error) {
     // An account for monitoring may have been granted the events alone.
     if (error.code() != ErrorCode::denied) throw;

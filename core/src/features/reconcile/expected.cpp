@@ -7,13 +7,13 @@
 #include <array>
 #include <cstring>
 
+#include "core/internal/fitted.hpp"
+#include "core/internal/notes.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/subscription_commands.hpp"
 #include "features/admin/search.hpp"
 #include "features/subscriptions/deliveries.hpp"
 #include "features/subscriptions/history.hpp"
-#include "core/internal/notes.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/fitted.hpp"
 
 namespace waybill::reconciling {
 namespace {

@@ -2,8 +2,8 @@
 // Reads the events that should have arrived at a receiver (the "other side"), so that a reconciliation can look for
 // them there. They may not fit into memory, so they are passed on through an external sort.
 
-#include "features/reconcile/ways.hpp"
 #include "core/internal/external_sort.hpp"
+#include "features/reconcile/ways.hpp"
 #include "waybill/reconcile.hpp"
 
 namespace waybill::reconciling {

@@ -10,13 +10,12 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "features/subscriptions/subscription_deliveries.hpp"
 #include "base/erased.hpp"
+#include "core/internal/store_services.hpp"
 #include "engine/store/json_note.hpp"
 #include "features/subscriptions/history.hpp"
+#include "features/subscriptions/subscription_deliveries.hpp"
 #include "waybill/admin.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::admin {
@@ -30,7 +29,6 @@ class AggregateEraser {
   AggregateEraser(IEventRepository& store, const AggregatePurge& request) : store_(store), request_(request) {
     filter_.aggregate_type = request.type;
     filter_.aggregate_id = request.id;
-    if constexpr (kWithSubscriptions) has_subscriptions_ = has_readable_subscriptions(store);
   }
 
   AggregatePurgeResult run() {
@@ -84,8 +82,7 @@ class AggregateEraser {
       EventFilter none;
       none.ids.emplace();
       (void)store_.cancel(none, kErasedReason, 1);
-      if constexpr (kWithSubscriptions)
-        if (has_subscriptions_) deliveries_.fan_out_new_events();
+      if (has_subscriptions_) deliveries_.fan_out_new_events();
     }
     std::size_t count = 0;
     for (Page page{.limit = kEventsAtOnce, .after_id = {}, .payloads = false};;) {
@@ -102,21 +99,18 @@ class AggregateEraser {
   }
 
   /// Returns the ids of the events with an unfinished delivery to a subscription.
-  std::set<std::int64_t> settle_deliveries([[maybe_unused]] std::span<const Event> events,
-                                           [[maybe_unused]] bool cancels) {
+  std::set<std::int64_t> settle_deliveries(std::span<const Event> events, bool cancels) {
     std::set<std::int64_t> owed;
-    if constexpr (kWithSubscriptions) {
-      if (!has_subscriptions_) return owed;
-      using State = Delivery::State;
-      std::map<std::string, std::vector<std::int64_t>> by_subscription;
-      for (const auto& [id, deliveries] : deliveries_.deliveries_of(events))
-        for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) {
-          if (one.state == State::delivered || one.state == State::cancelled || one.state == State::expired) continue;
-          owed.insert(id);
-          if (cancels && !one.subscription.empty()) by_subscription[one.subscription].push_back(id);
-        }
-      for (const auto& [name, ids] : by_subscription) (void)deliveries_.cancel(name, ids, kErasedReason);
-    }
+    if (!has_subscriptions_) return owed;
+    using State = Delivery::State;
+    std::map<std::string, std::vector<std::int64_t>> by_subscription;
+    for (const auto& [id, deliveries] : deliveries_.deliveries_of(events))
+      for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) {
+        if (one.state == State::delivered || one.state == State::cancelled || one.state == State::expired) continue;
+        owed.insert(id);
+        if (cancels && !one.subscription.empty()) by_subscription[one.subscription].push_back(id);
+      }
+    for (const auto& [name, ids] : by_subscription) (void)deliveries_.cancel(name, ids, kErasedReason);
     return owed;
   }
 
@@ -136,8 +130,7 @@ class AggregateEraser {
 
   std::size_t erase(std::span<const Event> events) {
     if (events.empty()) return 0;
-    if constexpr (kWithSubscriptions)
-      if (has_subscriptions_) subscribed::forget_answers(store_, events);
+    if (has_subscriptions_) subscribed::forget_answers(store_, events);
     // The times of an application's own table may be hours ahead, and those of a wrong clock years.
     const Timestamp after_all_changes = store_.now() + std::chrono::days{20 * 365};
     std::size_t purged = 0;
@@ -172,7 +165,7 @@ class AggregateEraser {
   const AggregatePurge& request_;
   SubscriptionDeliveries deliveries_{store_};
   EventFilter filter_;
-  bool has_subscriptions_{false};
+  bool has_subscriptions_{has_readable_subscriptions(store_)};
 };
 
 }  // namespace

@@ -9,12 +9,12 @@
 
 #include <set>
 
-#include "features/reconcile/expected.hpp"
 #include "core/internal/hash.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/wording.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/store_services.hpp"
+#include "core/internal/subscription_commands.hpp"
+#include "core/internal/wording.hpp"
+#include "features/reconcile/expected.hpp"
 
 namespace waybill::reconciling {
 namespace {

@@ -11,8 +11,8 @@
 #include <algorithm>
 
 #include "core/internal/hash.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/with_subscriptions.hpp"
+#include "core/internal/saved_routes.hpp"
+#include "core/internal/subscription_commands.hpp"
 #include "waybill/health.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -31,9 +31,8 @@ DeliveryPaths::DeliveryPaths(IEventRepository& store, const IArrivals& arrivals,
     return;
   }
   add_routes(store, arrivals);
-  if constexpr (kWithSubscriptions)
-    if (!request.search.routes_only && has_readable_subscriptions(store))
-      for (const Subscription& one : Subscriptions(store).all()) subscription_filters_.push_back(one.wants);
+  if (!request.search.routes_only && has_readable_subscriptions(store))
+    for (const Subscription& one : Subscriptions(store).all()) subscription_filters_.push_back(one.wants);
 }
 
 // The routes that relays have recorded come before the configured ones, which may never have run.

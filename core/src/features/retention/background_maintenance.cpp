@@ -5,11 +5,11 @@
 
 #include <algorithm>
 
-#include "features/retention/late_retention.hpp"
-#include "engine/runner/side_connection.hpp"
+#include "core/internal/owner.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wording.hpp"
-#include "core/internal/owner.hpp"
+#include "engine/runner/side_connection.hpp"
+#include "features/retention/late_retention.hpp"
 
 namespace waybill {
 namespace {
@@ -19,39 +19,13 @@ bool removes_events(const Retention& retention) { return retention.archive_after
 /// Returns the time between passes, chosen so that no event stays more than a tenth longer than it should. Passes are
 /// rarer on flash storage, which each of them wears.
 Duration maintenance_interval(const Retention& retention, bool spares_flash) {
-  Duration every = spares_flash ? Duration{std::chrono::hours{6}} : RetentionCleanerOptions{}.every;
+  Duration every = spares_flash ? Duration{std::chrono::hours{6}} : JanitorOptions{}.every;
   for (const auto& age : {retention.archive_after, retention.purge_after})
     if (age) every = std::clamp<Duration>(*age / 10, std::chrono::seconds{1}, every);
   return every;
 }
 
-void require_consistent(const Retention& retention) {
-  const auto [archive_after, purge_after] = retention;
-  // Elsewhere an age of 0 often means "off", and here it would delete everything.
-  if (std::min(archive_after.value_or(Duration{1}), purge_after.value_or(Duration{1})) <= Duration{0})
-    throw ConfigError("archive-after and purge-after must be above 0; leave them unset to keep events for ever");
-  if (archive_after && purge_after && *purge_after < *archive_after)
-    throw ConfigError("purge-after is shorter than archive-after (" + format_duration(*purge_after) + " and " +
-                      format_duration(*archive_after) +
-                      "), so events would be deleted and never archived; both count from when an event has finished");
-}
-
 }  // namespace
-
-// Throws ConfigError if the ages contradict each other, or if the table does not allow archiving or purging. The counts
-// with a limit of 0 are made only to see whether the store refuses them as `invalid`.
-void check_retention(const Retention& retention, IEventRepository& store) {
-  require_consistent(retention);
-  const char* setting = "archive-after";
-  try {
-    if (retention.archive_after) (void)store.services().count_due(Removal::archive, store.now(), 0);
-    setting = "purge-after";
-    if (retention.purge_after) (void)store.services().count_due(Removal::purge, store.now(), 0);
-  } catch (const StorageError& error) {
-    // Other errors of the store are left to the code that runs into them first.
-    if (error.code() == ErrorCode::invalid) throw ConfigError(std::string{setting} + ": " + error.what());
-  }
-}
 
 void check_retention(const Retention& retention, const Store& store) try {
   require_consistent(retention);
@@ -148,7 +122,7 @@ void BackgroundMaintenance::run_pass() noexcept {
     reload_rules();
     if (!janitor_)
       janitor_.emplace(connection_->get(), options_, [this](Duration time) { return pause_between_steps(time); });
-    const RetentionCleanerReport report = janitor_->pass();
+    const JanitorReport report = janitor_->pass();
     if (report.archived + report.purged != 0)
       log_(LogLevel::info, "maintenance: " + counted(report.archived, "event") + " archived, " +
                                std::to_string(report.purged) + " purged, " + counted(report.days, "day") +

@@ -14,11 +14,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "features/retention/late_retention.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/removal_rules.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wait.hpp"
+#include "features/retention/late_retention.hpp"
 
 namespace waybill {
 namespace {
@@ -104,7 +104,7 @@ void run_in_steps(IEventRepository& store, std::optional<RemovalDebt> debt, std:
 
 }  // namespace
 
-Janitor::Janitor(IEventRepository& store, RetentionCleanerOptions options, Rest rest)
+Janitor::Janitor(IEventRepository& store, JanitorOptions options, Rest rest)
     : store_(store),
       options_(std::move(options)),
       pause_between_steps_(std::move(rest)),
@@ -112,8 +112,8 @@ Janitor::Janitor(IEventRepository& store, RetentionCleanerOptions options, Rest 
   store_.services().work_in_background();
 }
 
-RetentionCleanerReport Janitor::pass() {
-  RetentionCleanerReport report;
+JanitorReport Janitor::pass() {
+  JanitorReport report;
   is_pass_ended_ = false;
   const auto attempt = [&](const auto& work) {
     try {

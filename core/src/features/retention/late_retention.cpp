@@ -7,11 +7,11 @@
 #include <nlohmann/json.hpp>
 
 #include "base/utf8.hpp"
-#include "engine/store/json_note.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/removal_rules.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wording.hpp"
+#include "engine/store/json_note.hpp"
 
 namespace waybill::admin {
 namespace {

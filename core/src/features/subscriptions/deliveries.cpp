@@ -14,8 +14,8 @@
 #include <iterator>
 
 #include "engine/relay/age_limit.hpp"
-#include "scans.hpp"
 #include "engine/store/queries.hpp"
+#include "scans.hpp"
 #include "waybill/detail/byte_budget.hpp"
 
 namespace waybill::subscribed {

@@ -101,16 +101,3 @@ void adjust_for_clock_jump(Transaction& txn, Timestamp before) {
 }
 
 }  // namespace waybill::subscribed
-
-namespace waybill {
-
-std::size_t Subscriptions::expire() {
-  subscribed::Catalog catalog;
-  subscribed::DeliveryExpirer expiry;
-  expiry.find_overdue(store_, catalog);
-  std::size_t count = 0;
-  while (expiry.has_work()) count += expiry.step(store_, catalog);
-  return count;
-}
-
-}  // namespace waybill

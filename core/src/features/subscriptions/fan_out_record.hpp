@@ -13,12 +13,6 @@
 
 namespace waybill::subscribed {
 
-/// Returns the text of a mark for this event that names no subscription yet. `with_time` says whether the fingerprint
-/// covers the event's create_time; pass ISubscriptionTables::has_fixed_create_time().
-[[nodiscard]] std::string new_fan_out_record(const Event& event, bool with_time);
-/// Returns whether the mark is this event's, and not that of an earlier event with the same id.
-[[nodiscard]] bool is_fan_out_record_of(std::string_view mark_text, const Event& event, bool with_time);
-
 using FanOutRecords = std::unordered_map<Id, std::string>;
 /// Returns the text for each of the events that has a mark.
 [[nodiscard]] FanOutRecords read_fan_out_records(Tables& tables, Tables::IdList events);

@@ -11,8 +11,8 @@
 
 #include "base/erased.hpp"
 #include "base/utf8.hpp"
-#include "fan_out_record.hpp"
 #include "core/internal/quoting.hpp"
+#include "fan_out_record.hpp"
 #include "waybill/subscriptions.hpp"
 
 // A line is `LEASE TIME TOOK RESULT EVENTS|ANSWER`, with numbers in decimal and times in microseconds. Each event is
@@ -354,41 +354,21 @@ void erase_history(Tables& tables, Id subscription) {
     tables.erase_history_pages(subscription, page_numbers_of_ring(ring));
 }
 
-}  // namespace waybill::subscribed
-
-namespace waybill {
-
-std::optional<int> DeliveryAttempt::http_status() const noexcept {
-  constexpr std::string_view kStart = "HTTP ";
-  if (!answer.starts_with(kStart)) return std::nullopt;
-  int status = 0;
-  const char* const digits = answer.data() + kStart.size();
-  const char* const end = std::from_chars(digits, answer.data() + answer.size(), status).ptr;
-  return end - digits == 3 && status >= 100 ? std::optional(status) : std::nullopt;
-}
-
-std::string_view to_string(DeliveryAttempt::Result result) noexcept {
-  constexpr std::array<std::string_view, 5> kNames{"delivered", "failed", "rejected", "unavailable", "lease_expired"};
-  return kNames[static_cast<std::size_t>(result)];
-}
-
-std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
-  using namespace subscribed;
+std::vector<DeliveryAttempt> attempts_at_event(IEventRepository& store, const Event& event) {
   if (event.archived) return {};
-  return collect_in_read_txn<DeliveryAttempt>(store_, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
+  return collect_in_read_txn<DeliveryAttempt>(store, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
     FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event.id, 1));
     for (const SubscriptionDefinition& one : txn.catalog.all())
       if (Recipients(marks[event.id]).find(one.id)) add_attempts(txn, one, event, attempts);
   });
 }
 
-void Subscriptions::forget_history(Timestamp before) {
-  using namespace subscribed;
-  if (!any()) return;
+void forget_attempts_before(IEventRepository& store, Timestamp before) {
+  if (!Subscriptions(store).any()) return;
   Catalog catalog;
   std::array<Ids, kHistoryRings> with_old_lines;
   // The search takes no write lock, and only rings with such old lines are written.
-  read_txn(store_, catalog, [&](Transaction& txn) {
+  read_txn(store, catalog, [&](Transaction& txn) {
     txn.load_all_progress();
     for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
       with_old_lines[ring] = subscriptions_with_history_before(txn, ring, before);
@@ -398,7 +378,7 @@ void Subscriptions::forget_history(Timestamp before) {
     for (Tables::IdList rest(with_old_lines[ring]); !rest.empty();) {
       const Ids part(rest.begin(), rest.begin() + static_cast<std::ptrdiff_t>(std::min(kRingsAtOnce, rest.size())));
       rest = rest.subspan(part.size());
-      write_txn(store_, catalog, [&](Transaction& txn) {
+      write_txn(store, catalog, [&](Transaction& txn) {
         txn.load_progress(part);
         PagesBySubscription pages = pages_in_ring(txn.tables, part, ring);
         for (const Id id : part)
@@ -408,4 +388,4 @@ void Subscriptions::forget_history(Timestamp before) {
     }
 }
 
-}  // namespace waybill
+}  // namespace waybill::subscribed

@@ -54,4 +54,10 @@ void forget_answers(IEventRepository& store, std::span<const Event> events);
 /// Erases all pages of a subscription that is being removed.
 void erase_history(Tables& tables, Id subscription);
 
+/// Implements Subscriptions::history_of().
+[[nodiscard]] std::vector<DeliveryAttempt> attempts_at_event(IEventRepository& store, const Event& event);
+
+/// Implements Subscriptions::forget_history().
+void forget_attempts_before(IEventRepository& store, Timestamp before);
+
 }  // namespace waybill::subscribed

@@ -6,12 +6,14 @@
 #include "inspection.hpp"
 
 #include <algorithm>
+#include <tuple>
 
-#include "deliveries.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/owed_events.hpp"
 #include "core/internal/store_services.hpp"
-#include "core/internal/with_subscriptions.hpp"
+#include "deliveries.hpp"
+#include "features/health/stalls.hpp"
+#include "waybill/health.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::subscribed {
@@ -131,6 +133,16 @@ void set_scheduled_deliveries_apart(IEventRepository& store, std::vector<Subscri
   }
 }
 
+/// Its deliveries are expected to move while they keep failing, or while nothing explains why nobody tries them.
+bool is_stalled(const SubscriptionStats& one, Timestamp now) {
+  const Subscription& subscription = one.subscription;
+  const bool is_expected_to_move =
+      one.retrying > 0 ? one.last_error_time > one.last_delivery
+                       : one.waiting > 0 && one.dead == 0 && one.served_by.empty() && subscription.rate.empty();
+  return is_expected_to_move && !subscription.paused &&
+         admin::Movement{one.oldest, one.last_delivery, subscription.every.value_or(Duration{0})}.is_stalled_at(now);
+}
+
 }  // namespace
 
 // Returns each subscription's state, with the number of its deliveries that are behind another and the blocker of the
@@ -187,16 +199,6 @@ std::map<Id, std::string> leased_deliveries(IEventRepository& store, std::string
   return {taken.begin(), taken.end()};
 }
 
-bool is_stalled(const SubscriptionStats& one, Timestamp now) {
-  const Subscription& subscription = one.subscription;
-  const Timestamp recently = now - kStalledAfter - subscription.every.value_or(Duration{0});
-  if (one.waiting + one.retrying == 0 || one.oldest.value_or(now) > recently || one.last_delivery > recently ||
-      subscription.paused)
-    return false;
-  if (one.retrying > 0) return one.last_error_time > one.last_delivery;
-  return one.dead == 0 && one.served_by.empty() && subscription.rate.empty();
-}
-
 std::vector<BatchLease> leases_of_subscriptions(IEventRepository& store) {
   return collect_in_read_txn<BatchLease>(store, [](Transaction& txn, std::vector<BatchLease>& found) {
     txn.load_all_progress();
@@ -215,61 +217,38 @@ std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
   });
 }
 
-}  // namespace waybill::subscribed
-
-namespace waybill {
-
-std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<const Event> events) {
-  using namespace subscribed;
-  std::set<Id> owed;
-  if (events.empty() || notes::kSubscriptions.read(store).empty()) return owed;
-  if constexpr (kWithSubscriptions) {
-    for (; !events.empty(); events = events.subspan(std::min(kDeliveriesPerTxn, events.size()))) {
-      const auto part = events.first(std::min(kDeliveriesPerTxn, events.size()));
-      const Ids ids = collect_in_read_txn<Id>(
-          store, [&](Transaction& txn, Ids& found) { add_undelivered_event_ids(txn, part, found); });
-      owed.insert(ids.begin(), ids.end());
+std::vector<SubscriptionStats> count_deliveries(IEventRepository& store) {
+  auto all = collect_in_read_txn<SubscriptionStats>(store, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
+    std::map<Id, std::uint64_t> scheduled;
+    const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn, scheduled);
+    std::map<Id, Tables::Counts> stored;
+    for (const auto& counts : txn.tables.counts()) stored.insert(counts);
+    txn.load_all_progress();
+    for (const SubscriptionDefinition& one : txn.catalog.all()) {
+      Tables::Counts counts = stored[one.id];
+      if (const auto more = coming.find(one.id); more != coming.end()) {
+        counts.waiting += more->second.waiting;
+        if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))
+          counts.oldest = more->second.oldest;
+      }
+      // Only a time from a clock that was never set is corrected. Any other step of the clock adds to the age, as
+      // it does for a route, because a backlog that is stuck must not look new.
+      if (counts.oldest && *counts.oldest < kEarliestSetClock)
+        counts.oldest = txn.shared_state.age_start(*counts.oldest, txn.now);
+      const SubscriptionProgress* progress = txn.progress(one.id);
+      if (progress == nullptr) continue;
+      SubscriptionStats& stats = found.emplace_back(stats_without_backlog(one, *progress, txn.now));
+      stats.waiting = counts.waiting;
+      stats.retrying = counts.retrying;
+      stats.dead = counts.dead;
+      stats.oldest = counts.oldest;
+      stats.scheduled = scheduled[one.id];
     }
-  } else {
-    for (const Event& event : events) owed.insert(event.id);
-  }
-  return owed;
-}
-
-std::vector<SubscriptionStats> Subscriptions::stats() {
-  using namespace subscribed;
-  auto all =
-      collect_in_read_txn<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
-        std::map<Id, std::uint64_t> scheduled;
-        const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn, scheduled);
-        std::map<Id, Tables::Counts> stored;
-        for (const auto& counts : txn.tables.counts()) stored.insert(counts);
-        txn.load_all_progress();
-        for (const SubscriptionDefinition& one : txn.catalog.all()) {
-          Tables::Counts counts = stored[one.id];
-          if (const auto more = coming.find(one.id); more != coming.end()) {
-            counts.waiting += more->second.waiting;
-            if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))
-              counts.oldest = more->second.oldest;
-          }
-          // Only a time from a clock that was never set is corrected. Any other step of the clock adds to the age, as
-          // it does for a route, because a backlog that is stuck must not look new.
-          if (counts.oldest && *counts.oldest < kEarliestSetClock)
-            counts.oldest = txn.shared_state.age_start(*counts.oldest, txn.now);
-          const SubscriptionProgress* progress = txn.progress(one.id);
-          if (progress == nullptr) continue;
-          SubscriptionStats& stats = found.emplace_back(stats_without_backlog(one, *progress, txn.now));
-          stats.waiting = counts.waiting;
-          stats.retrying = counts.retrying;
-          stats.dead = counts.dead;
-          stats.oldest = counts.oldest;
-          stats.scheduled = scheduled[one.id];
-        }
-      });
+  });
   if (all.empty()) return all;
-  set_scheduled_deliveries_apart(store_, all);
-  const std::vector<Outage> paused = paused_destinations(store_);
-  const Timestamp now = store_.now();
+  set_scheduled_deliveries_apart(store, all);
+  const std::vector<Outage> paused = paused_destinations(store);
+  const Timestamp now = store.now();
   for (SubscriptionStats& one : all) {
     add_outage(paused, one);
     one.is_stalled = is_stalled(one, now);
@@ -281,6 +260,58 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
     one.endpoints.clear();
   }
   return all;
+}
+
+}  // namespace waybill::subscribed
+
+namespace waybill {
+
+std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<const Event> events) {
+  using namespace subscribed;
+  std::set<Id> owed;
+  if (events.empty() || notes::kSubscriptions.read(store).empty()) return owed;
+  for (; !events.empty(); events = events.subspan(std::min(kDeliveriesPerTxn, events.size()))) {
+    const auto part = events.first(std::min(kDeliveriesPerTxn, events.size()));
+    const Ids ids = collect_in_read_txn<Id>(
+        store, [&](Transaction& txn, Ids& found) { add_undelivered_event_ids(txn, part, found); });
+    owed.insert(ids.begin(), ids.end());
+  }
+  return owed;
+}
+
+bool has_readable_subscriptions(IEventRepository& store) {
+  try {
+    return Subscriptions{store}.any();
+  } catch (const StorageError& error) {
+    if (error.code() != ErrorCode::denied && error.code() != ErrorCode::schema) throw;
+  }
+  return false;
+}
+
+// Reads the subscriptions and their health again, but keeps the backlog figures of the last count, which are costly. A
+// subscription with another creation time is a new one of the same name, and inherits no figures.
+void renew_subscriptions(IEventRepository& store, StoreCounts& counts) {
+  std::vector<SubscriptionStats> renewed;
+  if (!has_readable_subscriptions(store)) return counts.subscriptions.clear();
+  std::map<std::string_view, const SubscriptionStats*> by_name;
+  for (const SubscriptionStats& one : counts.subscriptions) by_name.emplace(one.subscription.name, &one);
+  for (subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store)) {
+    SubscriptionStats& one = renewed.emplace_back(std::move(condition.stats));
+    if (const auto old = by_name.find(one.subscription.name); old != by_name.end()) {
+      const SubscriptionStats& counted = *old->second;
+      if (counted.created == one.created)
+        std::tie(one.waiting, one.retrying, one.dead, one.oldest, one.scheduled) =
+            std::tie(counted.waiting, counted.retrying, counted.dead, counted.oldest, counted.scheduled);
+    }
+    one.is_stalled = subscribed::is_stalled(one, counts.time);
+    // As in Subscriptions::stats(), a destination for which nothing waits is not down. But a failure since the count
+    // shows that something does.
+    if (one.waiting + one.retrying > 0 || one.last_error_time >= counts.time) continue;
+    one.down_since.reset();
+    one.endpoints_paused = 0;
+    one.endpoints.clear();
+  }
+  counts.subscriptions = std::move(renewed);
 }
 
 }  // namespace waybill

@@ -6,12 +6,6 @@
 
 namespace waybill::subscribed {
 
-/// A destination at which nothing has arrived for so long is stalled. A receiver that restarts is usually back by then.
-inline constexpr Duration kStalledAfter = std::chrono::minutes{1};
-
-/// Decides SubscriptionStats::is_stalled.
-[[nodiscard]] bool is_stalled(const SubscriptionStats& one, Timestamp now);
-
 /// Describes a subscription without counting its deliveries, so the statistics' backlog is 0.
 struct SubscriptionHealth {
   SubscriptionStats stats{};
@@ -33,5 +27,8 @@ struct SubscriptionHealth {
 [[nodiscard]] std::vector<BatchLease> leases_of_subscriptions(IEventRepository& store);
 /// Returns the subscriptions that have deliveries which have failed or have to wait.
 [[nodiscard]] std::vector<std::string> names_with_held_deliveries(IEventRepository& store);
+
+/// Implements Subscriptions::stats().
+[[nodiscard]] std::vector<SubscriptionStats> count_deliveries(IEventRepository& store);
 
 }  // namespace waybill::subscribed

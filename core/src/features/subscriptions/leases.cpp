@@ -16,9 +16,9 @@
 #include <algorithm>
 
 #include "deliveries.hpp"
-#include "fan_out.hpp"
 #include "engine/flow/noted_failing.hpp"
 #include "engine/relay/running.hpp"
+#include "fan_out.hpp"
 #include "waybill/detail/byte_budget.hpp"
 
 namespace waybill::subscribed {

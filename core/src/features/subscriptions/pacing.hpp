@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "scans.hpp"
 #include "core/internal/pacer.hpp"
+#include "scans.hpp"
 
 namespace waybill::subscribed {
 

@@ -401,12 +401,6 @@ std::int32_t attempt_limit(const Subscription& subscription, const Event& event,
   return is_default && of_policy != 0 ? of_policy : event.max_retry_count;
 }
 
-std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept {
-  std::uint64_t hash = detail::kFnvOffsetBasis;
-  for (const std::string_view part : parts) hash = detail::fnv1a(part, hash) * detail::kFnvPrime;
-  return hash;
-}
-
 Id aggregate_key(const EventContent& event) noexcept {
   return static_cast<Id>(hash_of({event.aggregate_type, event.aggregate_id}) >> 1);  // The hash is never negative.
 }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/internal/lease.hpp"
+#include "engine/store/marks.hpp"
 #include "waybill/subscription.hpp"
 #include "waybill/subscription_tables.hpp"
 
@@ -136,8 +137,6 @@ struct SubscriptionProgress {
 /// A definition that can't be read gets this destination.
 inline constexpr std::string_view kUnknownDestination = "unknown:";
 
-/// Hashes the parts with FNV-1a. Its values are stored, so it must never change.
-[[nodiscard]] std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept;
 /// Returns the hash that is stored as Held::aggregate. A collision is harmless: the two aggregates merely wait for each
 /// other.
 [[nodiscard]] Id aggregate_key(const EventContent& event) noexcept;

@@ -4,14 +4,16 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <tuple>
 
 #include "base/ascii.hpp"
 #include "base/secret.hpp"
 #include "base/utf8.hpp"
-#include "filter_index.hpp"
-#include "waybill/delivery_policy.hpp"
 #include "core/internal/text.hpp"
 #include "core/internal/unreadable_type.hpp"
+#include "filter_index.hpp"
+#include "waybill/delivery_policy.hpp"
 #include "waybill/limits.hpp"
 
 namespace waybill {
@@ -38,6 +40,13 @@ void require_text(std::string_view field, std::string_view text, std::size_t lon
 
 /// A relay that does not know this prefix pauses the subscription. It would take `==` for a value that begins with `=`.
 constexpr std::string_view kExactPrefix = "exact:";
+
+/// DeliveryPolicy and Subscription have these members under the same names.
+template <class Owner>
+auto policy_members(Owner& owner) {
+  return std::tie(owner.retry, owner.rate, owner.breaker, owner.deadline, owner.cancel_dead, owner.pause_after,
+                  owner.every);
+}
 
 }  // namespace
 
@@ -124,6 +133,30 @@ std::string_view to_string(Delivery::State state) noexcept {
   constexpr std::array<std::string_view, 7> kNames{"waiting",   "behind",    "retrying", "dead",
                                                    "delivered", "cancelled", "expired"};
   return kNames[static_cast<std::size_t>(state)];
+}
+
+DeliveryPolicy policy_of(const Subscription& subscription) {
+  DeliveryPolicy policy;
+  policy_members(policy) = policy_members(subscription);
+  return policy;
+}
+
+void set_policy(Subscription& subscription, const DeliveryPolicy& policy) {
+  policy_members(subscription) = policy_members(policy);
+}
+
+std::optional<int> DeliveryAttempt::http_status() const noexcept {
+  constexpr std::string_view kStart = "HTTP ";
+  if (!answer.starts_with(kStart)) return std::nullopt;
+  int status = 0;
+  const char* const digits = answer.data() + kStart.size();
+  const char* const end = std::from_chars(digits, answer.data() + answer.size(), status).ptr;
+  return end - digits == 3 && status >= 100 ? std::optional(status) : std::nullopt;
+}
+
+std::string_view to_string(DeliveryAttempt::Result result) noexcept {
+  constexpr std::array<std::string_view, 5> kNames{"delivered", "failed", "rejected", "unavailable", "lease_expired"};
+  return kNames[static_cast<std::size_t>(result)];
 }
 
 }  // namespace waybill

@@ -19,7 +19,7 @@ namespace waybill::admin {
 /// Reads and changes a store's deliveries, with one cache of the subscriptions' definitions. Thread-confined.
 ///
 /// Each call of the public class Subscriptions reads all definitions, so a loop over the subscriptions would take
-/// quadratic time. This class reads them once. In a build without subscriptions, only store() may be called.
+/// quadratic time. This class reads them once.
 class SubscriptionDeliveries {
  public:
   /// The state of one event's delivery to one subscription.

@@ -9,15 +9,15 @@
 #include <mutex>
 
 #include "base/invariant.hpp"
+#include "core/internal/wait.hpp"
 #include "deliveries.hpp"
-#include "fan_out.hpp"
-#include "pacing.hpp"
-#include "queue.hpp"
 #include "engine/relay/route_setup.hpp"
 #include "engine/relay/running.hpp"
 #include "engine/relay/undelivered_log.hpp"
+#include "fan_out.hpp"
+#include "pacing.hpp"
+#include "queue.hpp"
 #include "scans.hpp"
-#include "core/internal/wait.hpp"
 #include "workers.hpp"
 
 namespace waybill::subscribed {

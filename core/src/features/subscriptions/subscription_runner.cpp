@@ -6,10 +6,10 @@
 
 #include <algorithm>
 
+#include "core/internal/owner.hpp"
 #include "engine/runner/delivery_pool.hpp"
 #include "engine/runner/runner.hpp"
 #include "features/subscriptions/transaction.hpp"
-#include "core/internal/owner.hpp"
 
 namespace waybill {
 namespace {

@@ -7,11 +7,11 @@
 #include <mutex>
 #include <thread>
 
+#include "core/internal/threads.hpp"
 #include "engine/relay/running.hpp"
 #include "features/subscriptions/fan_out.hpp"
-#include "waybill/route_state.hpp"
-#include "core/internal/threads.hpp"
 #include "waybill/health.hpp"
+#include "waybill/route_state.hpp"
 #include "waybill/subscription_runner.hpp"
 #include "waybill/subscriptions.hpp"
 
@@ -24,13 +24,10 @@ bool finishes_only(const RouteOptions& route) { return route.url == kHandoverUrl
 // subscription.
 class SubscriptionThread final : public SubscriptionService {
  public:
-  SubscriptionThread(const StorePlan& plan, ITelemetry& telemetry, std::function<void()> on_error,
-                     std::function<bool()> may_deliver)
-      : plan_(plan),
+  SubscriptionThread(SubscriptionServiceOptions options, ITelemetry& telemetry)
+      : options_(std::move(options)),
         telemetry_(telemetry),
-        on_error_(std::move(on_error)),
-        may_deliver_(std::move(may_deliver)),
-        runner_(plan.served.subscriptions.empty() ? nullptr : open_runner()) {}
+        runner_(options_.runner.subscriptions.configured.empty() ? nullptr : open_runner()) {}
   ~SubscriptionThread() override {
     stop(true);
     if (thread_.joinable()) thread_.join();
@@ -39,7 +36,7 @@ class SubscriptionThread final : public SubscriptionService {
   SubscriptionThread& operator=(const SubscriptionThread&) = delete;
 
   void take_waiting_events(IEventRepository& store) override {
-    const std::vector<RouteOptions>& routes = plan_.served.routes;
+    const std::vector<RouteOptions>& routes = options_.routes;
     if (std::none_of(routes.begin(), routes.end(), finishes_only) || !has_readable_subscriptions(store)) return;
     subscribed::offer_untaken_events(store, [&](const Event& event) {
       const std::size_t place = first_match(routes, event.publish_channel, event.topic);
@@ -72,7 +69,7 @@ class SubscriptionThread final : public SubscriptionService {
     thread_.join();
     // The route to kHandoverUrl sends nothing, but counts each event as delivered. If there is no other route, only the
     // subscriptions' counts are kept.
-    if (std::all_of(plan_.served.routes.begin(), plan_.served.routes.end(), finishes_only)) summary.total = {};
+    if (std::all_of(options_.routes.begin(), options_.routes.end(), finishes_only)) summary.total = {};
     add_step_counts(summary.total, summary_.total);
     summary.breaker_open = summary.breaker_open || summary_.breaker_open;
     summary.stuck = summary.stuck || summary_.stuck;
@@ -98,26 +95,11 @@ class SubscriptionThread final : public SubscriptionService {
   }
 
   [[nodiscard]] std::unique_ptr<SubscriptionRunner> open_runner() const {
-    SubscriptionRunnerOptions options;
-    options.on_error = on_error_;
-    options.poll = plan_.options.poll;
-    options.idle_poll = plan_.options.idle_poll;
-    options.shutdown_deadline = plan_.options.shutdown_deadline;
-    const auto open = [&plan = plan_](const Subscription& one, Timestamp now) {
-      return plan.decorate_transport("subscription:" + one.name,
-                                     plan.connectors.open_subscription(one, now, plan.transport_context()));
-    };
-    options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open,
-                             plan_.connectors.timeout_of};
-    options.subscriptions.is_dead_head_unset = !plan_.options.dead_head;
-    options.subscriptions.relay.may_deliver = may_deliver_;
-    return std::make_unique<SubscriptionRunner>(plan_.served.store.connect(), options, telemetry_, plan_.log);
+    return std::make_unique<SubscriptionRunner>(options_.store.connect(), options_.runner, telemetry_, options_.log);
   }
 
-  const StorePlan& plan_;
+  const SubscriptionServiceOptions options_;
   ITelemetry& telemetry_;
-  std::function<void()> on_error_;
-  std::function<bool()> may_deliver_;
   std::atomic<Duration> next_check_at_{Duration{0}};
   std::atomic<bool> started_{false};
   std::mutex mutex_;
@@ -129,33 +111,8 @@ class SubscriptionThread final : public SubscriptionService {
 
 }  // namespace
 
-std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
-                                                         std::function<void()> on_error,
-                                                         std::function<bool()> may_deliver) {
-  return std::make_unique<SubscriptionThread>(plan, telemetry, std::move(on_error), std::move(may_deliver));
-}
-
-// Returns the routes for a service that was given none. If subscriptions exist or are expected, that is one route to
-// kHandoverUrl, which finishes all events unsent and leaves their delivery to the subscriptions. Throws ConfigError if
-// relays have had real routes on this store, since those would lose their events.
-std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {
-  bool wanted = plan.connectors.expects_subscriptions || !plan.served.subscriptions.empty();
-  std::vector<RouteState> known;
-  try {
-    const std::unique_ptr<IEventRepository> store = plan.served.store.connect();
-    wanted = wanted || Subscriptions(*store).any();
-    known = saved_routes(*store).value_or(known);
-  } catch (const StorageError&) {
-    known.clear();  // The error is reported when the store is opened for delivery.
-  }
-  if (!wanted) return {};
-  const RouteOptions own{RoutePattern{}, std::string(kHandoverUrl)};
-  for (const RouteState& route : known)
-    if (route.name != own.name())
-      throw ConfigError("relays have had the route '" + route.name +
-                        "' on this store, and one without routes would finish its events unsent. Give this one the "
-                        "same routes, or say --to subscriptions: if they are gone");
-  return {own};
+std::unique_ptr<SubscriptionService> serve_subscriptions(SubscriptionServiceOptions options, ITelemetry& telemetry) {
+  return std::make_unique<SubscriptionThread>(std::move(options), telemetry);
 }
 
 }  // namespace waybill

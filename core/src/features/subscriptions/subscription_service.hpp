@@ -4,8 +4,9 @@
 #include <memory>
 #include <vector>
 
-#include "service/store_plan.hpp"
-#include "core/internal/with_subscriptions.hpp"
+#include "waybill/route_options.hpp"
+#include "waybill/store.hpp"
+#include "waybill/subscription_runner.hpp"
 
 namespace waybill {
 
@@ -31,13 +32,15 @@ class SubscriptionService {
   [[nodiscard]] virtual std::string store_error() const { return {}; }
 };
 
-/// Opens the configured subscriptions. The arguments must outlive the result. Throws as RelayRunner::open().
-[[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, ITelemetry& telemetry,
-                                                                       std::function<void()> on_error,
-                                                                       std::function<bool()> may_deliver);
+struct SubscriptionServiceOptions {
+  Store store;
+  std::vector<RouteOptions> routes;  ///< These are the routes that run beside the subscriptions.
+  SubscriptionRunnerOptions runner;
+  LogSink log;
+};
 
-/// For a store without routes, returns the route `subscriptions:`, or none if neither the store nor the options have
-/// subscriptions. Throws ConfigError if that route would finish events for which other relays have routes.
-[[nodiscard]] std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan);
+/// Opens the configured subscriptions. `telemetry` must outlive the result. Throws as RelayRunner::open().
+[[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(SubscriptionServiceOptions options,
+                                                                       ITelemetry& telemetry);
 
 }  // namespace waybill

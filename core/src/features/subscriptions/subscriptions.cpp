@@ -11,13 +11,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/internal/notes.hpp"
 #include "deliveries.hpp"
+#include "expiry.hpp"
 #include "fan_out.hpp"
 #include "history.hpp"
+#include "inspection.hpp"
 #include "queue.hpp"
 #include "scans.hpp"
 #include "waybill/detail/byte_budget.hpp"
-#include "core/internal/notes.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -281,6 +283,23 @@ std::size_t Subscriptions::cancel(std::string_view name, const EventFilter& filt
     return queued.size() + held.size();
   };
   return change_deliveries(store_, name, filter, transition(Command::cancel).from, give_up);
+}
+
+std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
+  return subscribed::attempts_at_event(store_, event);
+}
+
+void Subscriptions::forget_history(Timestamp before) { subscribed::forget_attempts_before(store_, before); }
+
+std::vector<SubscriptionStats> Subscriptions::stats() { return subscribed::count_deliveries(store_); }
+
+std::size_t Subscriptions::expire() {
+  subscribed::Catalog catalog;
+  subscribed::DeliveryExpirer expiry;
+  expiry.find_overdue(store_, catalog);
+  std::size_t count = 0;
+  while (expiry.has_work()) count += expiry.step(store_, catalog);
+  return count;
 }
 
 }  // namespace waybill

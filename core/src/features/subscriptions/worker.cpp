@@ -10,9 +10,9 @@
 #include <mutex>
 #include <utility>
 
+#include "core/internal/redaction.hpp"
 #include "transaction.hpp"
 #include "waybill/delivery_policy.hpp"
-#include "core/internal/redaction.hpp"
 #include "waybill/subscriptions.hpp"
 #include "waybill/url.hpp"
 

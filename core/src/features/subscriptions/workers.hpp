@@ -1,9 +1,9 @@
 #pragma once
 // The workers of a relay, one for each subscription, and which of them is served next.
 
+#include "core/internal/shared_connections.hpp"
 #include "expiry.hpp"
 #include "leases.hpp"
-#include "core/internal/shared_connections.hpp"
 
 namespace waybill::subscribed {
 

@@ -6,11 +6,11 @@
 #include <array>
 #include <cstdlib>
 
+#include "backends/internal/mysql_login.hpp"
 #include "baselines/naive_mysql.hpp"
 #include "interrupt.hpp"
 #include "process.hpp"
 #include "server.hpp"
-#include "backends/internal/mysql_login.hpp"
 
 namespace waybill::bench {
 namespace {

@@ -44,16 +44,14 @@ void write_and_deliver(WaybillLoop& loop, EventGenerator& samples, std::size_t e
 
 /// Runs one pass of the cleaner, and meanwhile measures every millisecond how long a writer waits for the write lock.
 /// The writer's compare-and-set expects a text that the note never has, so it takes the lock but writes nothing.
-void time_lock_waits_during_cleanup(RetentionCleaner& cleaner, IEventRepository& writer,
-                                    std::vector<double>& waits_ms) {
+void time_lock_waits_during_cleanup(Janitor& cleaner, IEventRepository& writer, std::vector<double>& waits_ms) {
   auto pass = std::async(std::launch::async, [&] { return cleaner.pass(); });
   do {
     const auto begun = std::chrono::steady_clock::now();
     (void)writer.replace_note("bench", "never said", "");
     waits_ms.push_back(1e3 * seconds_since(begun));
   } while (pass.wait_for(std::chrono::milliseconds{1}) != std::future_status::ready);
-  if (const RetentionCleanerReport report = pass.get(); !report.errors.empty())
-    throw StorageError(report.errors.front());
+  if (const JanitorReport report = pass.get(); !report.errors.empty()) throw StorageError(report.errors.front());
   check_interrupt();
 }
 
@@ -88,7 +86,7 @@ void measure_retention(Context& context) {
   const Retention retention{std::chrono::days{kDaysInOutbox} + kCleanupInterval / 2,
                             std::chrono::days{kDaysUntilPurge} + kCleanupInterval / 2};
   // The cleaner's pauses are cut short. That saves most of the time, and shortens none of the measured waits.
-  RetentionCleaner cleaner(*kept, {retention, "bench", kCleanupInterval}, [](Duration) {
+  Janitor cleaner(*kept, {retention, "bench", kCleanupInterval}, [](Duration) {
     std::this_thread::sleep_for(std::chrono::microseconds{200});
     return !interrupted();
   });

@@ -178,12 +178,12 @@ Store store_with_history(Context& context, const std::filesystem::path& file, un
 /// Makes one whole pass, as a relay's maintenance does: it searches, purges, shrinks the file and counts the days.
 void purge_slice(const Store& store, unsigned slice, std::uint64_t expected) {
   const auto connection = store.connect();
-  RetentionCleaner janitor(*connection, {{.purge_after = age_of_history_slice(slice) - std::chrono::days{1}}, "bench"},
-                           [](Duration pause) {
-                             std::this_thread::sleep_for(pause);
-                             return !interrupted();
-                           });
-  const RetentionCleanerReport report = janitor.pass();
+  Janitor janitor(*connection, {{.purge_after = age_of_history_slice(slice) - std::chrono::days{1}}, "bench"},
+                  [](Duration pause) {
+                    std::this_thread::sleep_for(pause);
+                    return !interrupted();
+                  });
+  const JanitorReport report = janitor.pass();
   check_interrupt();
   if (!report.errors.empty()) throw StorageError(report.errors.front());
   if (report.purged != expected)

@@ -7,10 +7,10 @@
 #include <chrono>
 #include <memory>
 
+#include "core/internal/wording.hpp"
 #include "drain.hpp"
 #include "measures/fixture.hpp"
 #include "measures/measures.hpp"
-#include "core/internal/wording.hpp"
 #include "waybill/relay_runner.hpp"
 #include "waybill/transports/subscriber.hpp"
 

@@ -9,6 +9,7 @@
 #include "config/route_arguments.hpp"
 #include "config/source_list.hpp"
 #include "config/weak_security.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "features/health/finding_table.hpp"
 #include "features/health/health_report.hpp"
 #include "output/json_text.hpp"

@@ -9,11 +9,11 @@
 #include <nlohmann/json.hpp>
 
 #include "config/command_line.hpp"
+#include "features/subscriptions/report.hpp"
 #include "output/json_text.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "features/subscriptions/report.hpp"
 
 namespace waybill::cli {
 
@@ -169,8 +169,7 @@ ordered_json stats_json(const StoreCounts& counts, const StoreHealth& health, co
                                           {"uncounted", one.uncounted},
                                           {"last_time", one.last_time},
                                           {"last_reason", one.last_reason}});
-  if constexpr (kWithSubscriptions)
-    if (!counts.subscriptions.empty()) object["subscriptions"] = subscription_counts_json(counts, health);
+  if (!counts.subscriptions.empty()) object["subscriptions"] = subscription_counts_json(counts, health);
   for (const Problem& problem : health.problems) object["problems"].push_back(problem_json(problem));
   if (!health.waits.empty()) object["waits"] = problems_json(health.waits);
   return object;

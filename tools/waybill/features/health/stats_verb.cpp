@@ -7,14 +7,14 @@
 #include "config/arguments.hpp"
 #include "config/route_arguments.hpp"
 #include "config/source_list.hpp"
-#include "features/retention/daily.hpp"
+#include "core/internal/saved_routes.hpp"
 #include "features/health/health_report.hpp"
+#include "features/retention/daily.hpp"
+#include "features/subscriptions/report.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "features/subscriptions/report.hpp"
 #include "verb.hpp"
-#include "core/internal/route_commands.hpp"
-#include "waybill/route_state.hpp"
+#include "waybill/admin.hpp"
 #include "waybill/writer_findings.hpp"
 
 namespace waybill::cli {
@@ -168,7 +168,7 @@ void print_stats(const StatsOptions& options, const Session& session) {
   print_binding_rules(health.rules);
   print_sources(health.sources, now);
   print_routes(health.routes);
-  if constexpr (kWithSubscriptions) print_subscription_counts(counts, health);
+  print_subscription_counts(counts, health);
   // Leave out the problems that are reported elsewhere: destinations that are down or paused are in the tables above,
   // faults of the outbox table were logged, and the losses of sources are printed below.
   std::erase_if(health.problems, [&](const Problem& one) {

@@ -1,7 +1,5 @@
 // `waybill reconcile`: names the events that were delivered, but are not in a consumer's inbox or a Kafka topic.
 
-#include "waybill/reconcile.hpp"
-
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
@@ -12,6 +10,7 @@
 #include "session.hpp"
 #include "verb.hpp"
 #include "waybill/backends/inbox_arrivals.hpp"
+#include "waybill/reconcile.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/topic_arrivals.hpp"
 

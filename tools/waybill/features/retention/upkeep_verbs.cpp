@@ -11,14 +11,14 @@
 #include <thread>
 
 #include "config/arguments.hpp"
+#include "core/internal/removal_rules.hpp"
+#include "core/internal/store_services.hpp"
+#include "features/subscriptions/report.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "features/subscriptions/report.hpp"
 #include "verb.hpp"
 #include "waybill/admin.hpp"
-#include "core/internal/removal_rules.hpp"
-#include "core/internal/store_services.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -99,8 +99,7 @@ int run(const MaintenanceVerb& upkeep, const MaintenanceVerbOptions& options, co
     session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.past_participle +
                                          " that the store's rule " + overridden + " would keep");
   if (options.dry_run) return print_dry_run_count(upkeep, *repository, before, session);
-  std::optional<std::size_t> expired;
-  if constexpr (kWithSubscriptions) expired = expire_deliveries(*repository);
+  const std::optional<std::size_t> expired = expire_deliveries(*repository);
   const bool progress = ::isatty(STDERR_FILENO) == 1 && !session.common.quiet;
   std::size_t total = 0;
   const auto step = [&] {

@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 
 #include "config/header_options.hpp"
-#include "output/json_text.hpp"
-#include "core/internal/text.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/text.hpp"
+#include "output/json_text.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -6,14 +6,14 @@
 #include <nlohmann/json.hpp>
 
 #include "api/api.hpp"
-#include "output/route_json.hpp"
 #include "api/parameters.hpp"
 #include "features/subscriptions/address.hpp"
 #include "features/subscriptions/fields.hpp"
 #include "features/subscriptions/listing.hpp"
-#include "features/subscriptions/manager.hpp"
 #include "features/subscriptions/report.hpp"
 #include "features/subscriptions/sample.hpp"
+#include "output/route_json.hpp"
+#include "waybill/transports/subscription_manager.hpp"
 
 namespace waybill::cli::api {
 namespace {
@@ -52,7 +52,7 @@ SubscriptionManager::Secret extract_secret(nlohmann::json& body) {
 template <class Work>
 auto with_manager(const Context& context, const Work& work) {
   return context.stores.use([&](IEventRepository& store) {
-    SubscriptionManager manager{store, context.transports, &context.destinations, true};
+    SubscriptionManager manager{store, context.transports, context.destinations};
     return work(manager);
   });
 }
@@ -161,8 +161,11 @@ nlohmann::ordered_json audited_fields(const nlohmann::json& body, const Subscrip
 HttpResponse add_subscription(const Context& context, const Call& call) {
   nlohmann::json body = subscription_body(call);
   const SubscriptionManager::Secret secret = extract_secret(body);
-  const SaveResult saved =
-      with_manager(context, [&](SubscriptionManager& manager) { return manager.add(body, secret); });
+  const Subscription subscription = read_subscription(with_options_in_url(body, ""));
+  const SaveResult saved = context.stores.use([&](IEventRepository& store) {
+    return SubscriptionManager{store, context.transports, context.destinations}.add(
+        subscription, read_subscription_start(body, store.now()), secret);
+  });
   HttpResponse response =
       answer_saved(context, call, "subscriptions add", saved, audited_fields(body, secret, saved.subscription));
   response.status = 201;
@@ -172,8 +175,11 @@ HttpResponse add_subscription(const Context& context, const Call& call) {
 HttpResponse change_subscription(const Context& context, const Call& call) {
   nlohmann::json body = subscription_body(call);
   const SubscriptionManager::Secret secret = extract_secret(body);
-  const SaveResult saved = with_manager(
-      context, [&](SubscriptionManager& manager) { return manager.change(call.arguments.front(), body, secret); });
+  const std::string& name = call.arguments.front();
+  require_changeable(body, name);
+  const auto edit = [&](Subscription& one) { apply_subscription_fields(with_options_in_url(body, one.to), one); };
+  const SaveResult saved =
+      with_manager(context, [&](SubscriptionManager& manager) { return manager.change(name, edit, secret); });
   return answer_saved(context, call, "subscriptions change", saved, audited_fields(body, secret, saved.subscription));
 }
 

@@ -18,10 +18,10 @@
 #include "config/filter.hpp"
 #include "config/header_options.hpp"
 #include "config/time_spellings.hpp"
-#include "waybill/delivery_policy.hpp"
 #include "core/internal/choice.hpp"
-#include "waybill/detail/unknown_scheme.hpp"
 #include "core/internal/redaction.hpp"
+#include "waybill/delivery_policy.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -356,6 +356,18 @@ nlohmann::ordered_json subscription_fields(const Subscription& subscription, boo
   fields["to"] = redacted_destination(subscription, is_for_manager);
   if (!is_for_manager && !fields["template"].is_null()) fields["template"] = "***";
   return fields;
+}
+
+Duration parse_secret_overlap(const std::optional<std::string>& text) {
+  const std::optional<Duration> overlap = parse_duration(text.value_or("24h"));
+  if (!overlap || *overlap > DurationRange{}.max)
+    throw ConfigError("overlap: must be a duration, such as 0s, 12h or 7d");
+  return *overlap;
+}
+
+void require_changeable(const nlohmann::json& fields, const std::string& name) {
+  if (fields.contains("name") && fields["name"] != name) throw ConfigError("name: can't be changed");
+  if (fields.contains("from")) throw ConfigError("from: is for a new subscription; replay sends past events");
 }
 
 }  // namespace waybill::cli

@@ -2,6 +2,7 @@
 // A subscription's fields by name, as flags, the API and [[subscription]] of the configuration have them.
 
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,8 +22,15 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
 /// Returns a whole subscription, which has a name and a destination, and passes require_valid(). Throws ConfigError.
 [[nodiscard]] Subscription read_subscription(const nlohmann::json& fields);
 
+/// Throws ConfigError if the fields would change what only a new subscription can choose: its name and `from`.
+void require_changeable(const nlohmann::json& fields, const std::string& name);
+
 /// Reads `from`, which is now (the default), start, or a time as read_time() takes it. Throws ConfigError.
 [[nodiscard]] SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestamp now);
+
+/// Parses how long after a rotation the old secret still signs requests, beside the new one. The default is 24 hours.
+/// Throws ConfigError.
+[[nodiscard]] Duration parse_secret_overlap(const std::optional<std::string>& text);
 
 /// Returns `to` without its secrets, its fields, its template and its headers. Only a manager sees its path.
 [[nodiscard]] std::string redacted_destination(const Subscription& subscription, bool is_for_manager = false);

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 
-#include "features/subscriptions/fields.hpp"
 #include "core/internal/text.hpp"
+#include "features/subscriptions/fields.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -4,11 +4,11 @@
 #include <nlohmann/json.hpp>
 
 #include "config/filter.hpp"
+#include "features/subscriptions/subscriptions_verb.hpp"
 #include "output/json_text.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "features/subscriptions/manager.hpp"
-#include "features/subscriptions/subscriptions_verb.hpp"
+#include "waybill/transports/subscription_manager.hpp"
 
 namespace waybill::cli {
 namespace {

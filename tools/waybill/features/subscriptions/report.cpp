@@ -9,12 +9,12 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "core/internal/quoting.hpp"
 #include "features/health/health_report.hpp"
+#include "features/subscriptions/fields.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
-#include "features/subscriptions/fields.hpp"
-#include "core/internal/route_commands.hpp"
-#include "core/internal/quoting.hpp"
+#include "waybill/admin.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::cli {

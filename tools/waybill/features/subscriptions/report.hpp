@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "core/internal/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 
 namespace waybill::cli {

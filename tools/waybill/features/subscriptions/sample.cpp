@@ -6,9 +6,9 @@
 #include <mutex>
 #include <nlohmann/json.hpp>
 
-#include "features/subscriptions/manager.hpp"
 #include "core/internal/redaction.hpp"
 #include "waybill/transports/connectors.hpp"
+#include "waybill/transports/subscription_manager.hpp"
 
 namespace waybill::cli {
 namespace {

@@ -14,18 +14,18 @@
 #include <nlohmann/json.hpp>
 
 #include "config/arguments.hpp"
+#include "core/internal/quoting.hpp"
+#include "core/internal/text.hpp"
+#include "core/internal/text_file.hpp"
+#include "features/subscriptions/fields.hpp"
+#include "features/subscriptions/listing.hpp"
+#include "features/subscriptions/report.hpp"
+#include "features/subscriptions/sample.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
 #include "session.hpp"
-#include "features/subscriptions/fields.hpp"
-#include "features/subscriptions/listing.hpp"
-#include "features/subscriptions/manager.hpp"
-#include "features/subscriptions/report.hpp"
-#include "features/subscriptions/sample.hpp"
 #include "verbs/control.hpp"
-#include "core/internal/text.hpp"
-#include "core/internal/quoting.hpp"
-#include "core/internal/text_file.hpp"
+#include "waybill/transports/subscription_manager.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -145,7 +145,8 @@ class SubscriptionsJob {
         allowed_destinations_(options.allowed_destinations),
         store_(session.open(options.action == "list" || options.action == "test" ? OpenMode::read_only
                                                                                  : OpenMode::read_write)),
-        manager_(*store_, session.transports, allowed_destinations_.empty() ? nullptr : &allowed_destinations_) {}
+        manager_(*store_, session.transports,
+                 allowed_destinations_.empty() ? std::nullopt : std::optional(allowed_destinations_)) {}
 
   int run();
 
@@ -161,6 +162,7 @@ class SubscriptionsJob {
   [[nodiscard]] std::size_t count_flag_value(const std::string& name) const;
   int list();
   int test();
+  int add();
   int change();
   int rotate();
   int print_save_result(const SaveResult& saved, const std::string& sentence);
@@ -262,8 +264,19 @@ int SubscriptionsJob::test() {
   return result.outcome.kind == Outcome::Kind::delivered ? kDone : kFailed;
 }
 
+int SubscriptionsJob::add() {
+  const nlohmann::json fields = fields_from_flags();
+  const SubscriptionManager::Secret secret = secret_from_flags();
+  const Subscription subscription = read_subscription(fields);
+  return print_save_result(manager_.add(subscription, read_subscription_start(fields, store_->now()), secret),
+                           "is added");
+}
+
 int SubscriptionsJob::change() {
-  const SaveResult saved = manager_.change(options_.name, fields_from_flags(), secret_from_flags());
+  const nlohmann::json fields = fields_from_flags();
+  require_changeable(fields, options_.name);
+  const auto edit = [&](Subscription& one) { apply_subscription_fields(fields, one); };
+  const SaveResult saved = manager_.change(options_.name, edit, secret_from_flags());
   return print_save_result(saved, saved.changed ? "is changed" : "is unchanged");
 }
 
@@ -299,7 +312,7 @@ int SubscriptionsJob::run() {
   if (action == "list") return list();
   if (action == "test") return test();
   if (action == "rotate") return rotate();
-  if (action == "add") return print_save_result(manager_.add(fields_from_flags(), secret_from_flags()), "is added");
+  if (action == "add") return add();
   if (action == "change") return change();
   if (action == "pause") {
     const SaveResult saved = manager_.pause_or_resume(

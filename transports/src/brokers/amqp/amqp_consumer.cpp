@@ -13,7 +13,7 @@
 #include "brokers/amqp/amqp_read_position.hpp"
 #include "brokers/checkpoint_text.hpp"
 #include "brokers/client_support.hpp"
-#include "features/shaping/json_text.hpp"
+#include "common/json_text.hpp"
 #include "waybill/transports/message_mapping.hpp"
 
 namespace waybill::brokers {

@@ -8,8 +8,8 @@
 
 #include "brokers/aws/pasted_address.hpp"
 #include "core/internal/error_marks.hpp"
-#include "core/internal/text.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/text.hpp"
 
 namespace waybill::brokers::aws {
 namespace {

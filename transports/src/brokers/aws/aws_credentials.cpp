@@ -15,12 +15,12 @@
 #include "brokers/aws/aws_answer.hpp"
 #include "brokers/aws/aws_request.hpp"
 #include "brokers/client_support.hpp"
-#include "http/answer_text.hpp"
-#include "http/http_client.hpp"
 #include "core/internal/child_process.hpp"
 #include "core/internal/error_marks.hpp"
 #include "core/internal/text.hpp"
 #include "core/internal/text_file.hpp"
+#include "http/answer_text.hpp"
+#include "http/http_client.hpp"
 
 namespace waybill::brokers::aws {
 namespace {

@@ -9,11 +9,11 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/internal/quoting.hpp"
+#include "core/internal/text.hpp"
 #include "http/webhook_signature.hpp"
 #include "waybill/binary_body.hpp"
-#include "core/internal/text.hpp"
 #include "waybill/limits.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill::brokers::aws {
 namespace {

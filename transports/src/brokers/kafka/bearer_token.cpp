@@ -16,9 +16,9 @@
 #include <sstream>
 
 #include "brokers/client_support.hpp"
-#include "waybill/binary_body.hpp"
 #include "core/internal/secret_command.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/binary_body.hpp"
 
 namespace waybill::brokers {
 namespace {

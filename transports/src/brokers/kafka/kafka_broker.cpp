@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <array>
 
-#include "components.hpp"
 #include "brokers/kafka/bearer_token.hpp"
 #include "brokers/kafka/kafka_client.hpp"
+#include "components.hpp"
 
 namespace waybill::brokers {
 namespace {

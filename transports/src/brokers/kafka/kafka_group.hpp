@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "brokers/partition_position.hpp"
 #include "brokers/kafka/kafka_api.hpp"
+#include "brokers/partition_position.hpp"
 
 namespace waybill::brokers {
 

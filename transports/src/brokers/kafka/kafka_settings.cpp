@@ -6,8 +6,8 @@
 
 #include "brokers/kafka/kafka_api.hpp"
 #include "core/internal/text.hpp"
-#include "waybill/routing.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/routing.hpp"
 
 namespace waybill::brokers {
 namespace {

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "brokers/client_support.hpp"
-#include "components.hpp"
 #include "brokers/mqtt/mqtt_numbering.hpp"
 #include "brokers/mqtt/mqtt_session.hpp"
+#include "components.hpp"
 
 namespace waybill::brokers {
 namespace {

@@ -6,14 +6,14 @@
 #include <utility>
 
 #include "brokers/client_support.hpp"
+#include "brokers/nats/nats_connection.hpp"
+#include "brokers/nats/nats_inbox.hpp"
 #include "brokers/socket_watchdog.hpp"
 #include "common/http_text.hpp"
 #include "components.hpp"
-#include "brokers/nats/nats_connection.hpp"
-#include "brokers/nats/nats_inbox.hpp"
 #include "core/internal/text.hpp"
-#include "waybill/json.hpp"
 #include "core/internal/text_file.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill::brokers {
 namespace {

@@ -19,8 +19,8 @@
 #include <optional>
 #include <utility>
 
-#include "components.hpp"
 #include "brokers/redis/redis_primary.hpp"
+#include "components.hpp"
 #include "core/internal/error_marks.hpp"
 
 namespace waybill::brokers {

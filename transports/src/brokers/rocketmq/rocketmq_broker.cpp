@@ -2,8 +2,8 @@
 
 #include <array>
 
-#include "components.hpp"
 #include "brokers/rocketmq/remoting.hpp"
+#include "components.hpp"
 
 namespace waybill::brokers {
 namespace {

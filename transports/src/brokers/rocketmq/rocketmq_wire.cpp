@@ -19,9 +19,9 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
-#include "waybill/binary_body.hpp"
-#include "core/internal/text.hpp"
 #include "core/internal/quoting.hpp"
+#include "core/internal/text.hpp"
+#include "waybill/binary_body.hpp"
 
 namespace waybill::brokers::rocketmq {
 namespace {

@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "common/http_text.hpp"
-#include "features/confined/ip_address.hpp"
-#include "features/confined/web_scheme.hpp"
 #include "core/internal/error_marks.hpp"
 #include "core/internal/quoting.hpp"
+#include "features/confined/ip_address.hpp"
+#include "features/confined/web_scheme.hpp"
 #include "waybill/transports/confined.hpp"
 
 namespace waybill {

@@ -6,7 +6,6 @@
 #include <sstream>
 
 #include "core/internal/notes.hpp"
-#include "core/internal/with_subscriptions.hpp"
 #include "waybill/subscriptions.hpp"
 
 namespace waybill::input {
@@ -55,11 +54,10 @@ bool BufferedEvents::discard_own_events() {
     EventFilter filter;
     filter.ids = contents.own_event_ids;
     (void)store_.cancel(filter, kReason, SIZE_MAX);
-    if constexpr (kWithSubscriptions)
-      if (Subscriptions subscriptions(store_); subscriptions.any()) {
-        subscriptions.update();
-        for (const Subscription& one : subscriptions.all()) subscriptions.cancel(one.name, filter, kReason);
-      }
+    if (Subscriptions subscriptions(store_); subscriptions.any()) {
+      subscriptions.update();
+      for (const Subscription& one : subscriptions.all()) subscriptions.cancel(one.name, filter, kReason);
+    }
   }
   (void)store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX);
   return !has_own_events();

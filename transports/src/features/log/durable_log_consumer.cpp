@@ -2,10 +2,10 @@
 // log. LogConsumer (log_consumer.hpp) runs the reader, and calls the hooks that are implemented here. The "position
 // record" is the row of the followed database's table waybill_log_position that says who reads the log and how far.
 
-#include "features/log/log_consumer.hpp"
-#include "features/log/undelivered_batches.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/source_notes.hpp"
+#include "features/log/log_consumer.hpp"
+#include "features/log/undelivered_batches.hpp"
 
 namespace waybill::input {
 namespace {

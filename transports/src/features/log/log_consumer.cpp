@@ -15,11 +15,11 @@
 
 #include <algorithm>
 
+#include "core/internal/log_advice.hpp"
+#include "core/internal/owner.hpp"
+#include "core/internal/store_services.hpp"
 #include "sources/log_rows.hpp"
 #include "sources/source_health.hpp"
-#include "core/internal/log_advice.hpp"
-#include "core/internal/store_services.hpp"
-#include "core/internal/owner.hpp"
 
 namespace waybill::input {
 namespace {

@@ -9,8 +9,8 @@
 #include "features/log/delayed_events.hpp"
 #include "features/log/delivered_rows.hpp"
 #include "features/log/log_positions.hpp"
-#include "sources/message_sink.hpp"
 #include "features/log/reader_lease.hpp"
+#include "sources/message_sink.hpp"
 
 namespace waybill::input {
 

@@ -1,13 +1,13 @@
 // Creates a source that reads events from a database's log (binlog or WAL). It also has the operations that set such a
 // source's position, and that read its dead rows again.
 
-#include "features/log/log_consumer.hpp"
-#include "sources/log_rows.hpp"
 #include "core/internal/hash.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/source_notes.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wording.hpp"
+#include "features/log/log_consumer.hpp"
+#include "sources/log_rows.hpp"
 #include "waybill/origin.hpp"
 #include "waybill/rules.hpp"
 #include "waybill/transports/store_origin.hpp"

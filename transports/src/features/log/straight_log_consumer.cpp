@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <thread>
 
+#include "core/internal/wording.hpp"
 #include "features/log/buffered_events.hpp"
 #include "features/log/log_consumer.hpp"
 #include "features/log/undelivered_batches.hpp"
-#include "core/internal/wording.hpp"
 
 namespace waybill::input {
 namespace {

@@ -7,11 +7,11 @@
 
 #include "brokers/message_template.hpp"
 #include "brokers/name_template.hpp"
-#include "features/reconcile/topic_scan.hpp"
 #include "core/internal/external_sort.hpp"
+#include "core/internal/fitted.hpp"
 #include "core/internal/text.hpp"
 #include "core/internal/wording.hpp"
-#include "core/internal/fitted.hpp"
+#include "features/reconcile/topic_scan.hpp"
 #include "waybill/transports/broker.hpp"
 #include "waybill/transports/message_mapping.hpp"
 

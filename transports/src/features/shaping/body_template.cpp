@@ -19,12 +19,12 @@
 #include <utility>
 #include <vector>
 
+#include "common/json_text.hpp"
+#include "core/internal/quoting.hpp"
 #include "features/shaping/field_picker.hpp"
-#include "features/shaping/json_text.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/options.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -7,10 +7,10 @@
 
 #include <algorithm>
 
-#include "features/shaping/json_text.hpp"
+#include "common/json_text.hpp"
+#include "core/internal/quoting.hpp"
 #include "waybill/error.hpp"
 #include "waybill/json.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill::transports {
 namespace {

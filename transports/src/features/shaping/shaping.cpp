@@ -14,13 +14,13 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "core/internal/text_file.hpp"
 #include "features/shaping/body_template.hpp"
 #include "features/shaping/field_picker.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/sender.hpp"
-#include "core/internal/text_file.hpp"
 
 namespace waybill::transports {
 namespace {

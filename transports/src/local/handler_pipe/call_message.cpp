@@ -15,9 +15,9 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/internal/fitted.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/codec.hpp"
-#include "core/internal/fitted.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -15,8 +15,8 @@
 #include <utility>
 
 #include "common/handler_outcomes.hpp"
-#include "local/handler_pipe/call_message.hpp"
 #include "core/internal/error_marks.hpp"
+#include "local/handler_pipe/call_message.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -10,12 +10,12 @@
 #include <thread>
 
 #include "common/handler_outcomes.hpp"
-#include "local/handler_pipe/service_transport.hpp"
 #include "core/internal/error_marks.hpp"
+#include "core/internal/quoting.hpp"
 #include "core/internal/text.hpp"
 #include "core/internal/threads.hpp"
+#include "local/handler_pipe/service_transport.hpp"
 #include "waybill/json.hpp"
-#include "core/internal/quoting.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -13,10 +13,10 @@
 #include <list>
 #include <utility>
 
-#include "local/handler_pipe/call_message.hpp"
-#include "local/handler_pipe/sent_call.hpp"
 #include "core/internal/error_marks.hpp"
 #include "core/internal/quoting.hpp"
+#include "local/handler_pipe/call_message.hpp"
+#include "local/handler_pipe/sent_call.hpp"
 #include "waybill/sender.hpp"
 
 namespace waybill::transports {

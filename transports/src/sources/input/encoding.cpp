@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "core/internal/utf8_converter.hpp"
-#include "waybill/limits.hpp"
 #include "transports/internal/compression.hpp"
 #include "transports/internal/spelling.hpp"
+#include "waybill/limits.hpp"
 
 namespace waybill::input {
 namespace {

@@ -10,10 +10,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "waybill/codec.hpp"
-#include "waybill/limits.hpp"
 #include "transports/internal/compression.hpp"
 #include "transports/internal/encoding.hpp"
+#include "waybill/codec.hpp"
+#include "waybill/limits.hpp"
 
 namespace waybill::input {
 namespace {

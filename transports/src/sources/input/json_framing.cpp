@@ -9,9 +9,9 @@
 
 #include <algorithm>
 
-#include "waybill/json.hpp"
 #include "transports/internal/encoding.hpp"
 #include "transports/internal/framing.hpp"
+#include "waybill/json.hpp"
 
 namespace waybill::input {
 namespace {

@@ -9,9 +9,9 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "transports/internal/calendar.hpp"
 #include "waybill/json.hpp"
 #include "waybill/time.hpp"
-#include "transports/internal/calendar.hpp"
 
 namespace waybill::input {
 namespace {

@@ -12,10 +12,10 @@
 #include <utility>
 
 #include "table_rows.hpp"
-#include "waybill/json.hpp"
-#include "waybill/options.hpp"
 #include "transports/internal/encoding.hpp"
 #include "transports/internal/framing.hpp"
+#include "waybill/json.hpp"
+#include "waybill/options.hpp"
 
 namespace waybill::input {
 namespace {

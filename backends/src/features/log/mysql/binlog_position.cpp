@@ -10,9 +10,9 @@
 #include <algorithm>
 #include <bit>
 
-#include "sql/raw_value.hpp"
 #include "common/text_lists.hpp"
 #include "core/internal/text.hpp"
+#include "sql/raw_value.hpp"
 
 namespace waybill::mysql {
 namespace {

@@ -8,8 +8,8 @@
 #include <array>
 #include <cctype>
 
-#include "features/log/byte_reader.hpp"
 #include "core/internal/text.hpp"
+#include "features/log/byte_reader.hpp"
 #include "waybill/routing.hpp"
 
 namespace waybill::mysql {

@@ -11,12 +11,12 @@
 #include <charconv>
 #include <cmath>
 
-#include "sql/raw_value.hpp"
 #include "common/text_lists.hpp"
-#include "features/log/mysql/binlog_events.hpp"
-#include "waybill/binary_body.hpp"
 #include "core/internal/byte_scan.hpp"
 #include "core/internal/text.hpp"
+#include "features/log/mysql/binlog_events.hpp"
+#include "sql/raw_value.hpp"
+#include "waybill/binary_body.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::mysql {

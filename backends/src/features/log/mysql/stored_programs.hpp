@@ -3,8 +3,8 @@
 // text of its write, and does not show what triggers, stored functions or views then inserted into the outbox. To
 // report such a loss, the reader searches their current definitions, as far as its account may see them.
 
-#include "sql/statements.hpp"
 #include "features/log/mysql/binlog_statements.hpp"
+#include "sql/statements.hpp"
 
 namespace waybill::mysql {
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <utility>
 
-#include "features/log/mysql/binlog_events.hpp"
 #include "core/internal/temporary_file.hpp"
+#include "features/log/mysql/binlog_events.hpp"
 
 namespace waybill::mysql {
 

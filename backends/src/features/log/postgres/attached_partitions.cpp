@@ -7,8 +7,8 @@
 #include <set>
 #include <utility>
 
-#include "sql/dialect.hpp"
 #include "common/text_lists.hpp"
+#include "sql/dialect.hpp"
 
 namespace waybill::postgres {
 namespace {

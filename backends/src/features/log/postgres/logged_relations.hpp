@@ -12,9 +12,9 @@
 #include <functional>
 #include <set>
 
-#include "features/log/row_lookup.hpp"
 #include "features/log/postgres/pgoutput.hpp"
 #include "features/log/postgres/replication_slot.hpp"
+#include "features/log/row_lookup.hpp"
 
 namespace waybill::postgres {
 

@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "sql/raw_value.hpp"
 #include "features/log/byte_reader.hpp"
+#include "sql/raw_value.hpp"
 
 namespace waybill::postgres {
 
