@@ -221,6 +221,7 @@ TEST_CASE("http: what an address of its own answers is said of it alone, and cos
   CHECK_FALSE(deliver_one(*open_http(dead.url() + "{topic}")).endpoint.any());
   CHECK_FALSE(meet(http_reply(407), "query=t={topic}").endpoint.any());
   CHECK(meet(http_reply(429), "query=t={event_type}{routing_key}").endpoint == EndpointFields{false, true, true});
+  CHECK(meet(http_reply(429), "query=t={topic}{aggregate_id}").endpoint == EndpointFields{true, false, false});
 }
 
 TEST_CASE("http: a 429 costs no attempt, however often an event meets it alone") {

@@ -13,6 +13,7 @@
 #include "support/temp_dir.hpp"
 #include "transports/http_fixture.hpp"
 #include "waybill/codec.hpp"
+#include "waybill/transports/broker.hpp"
 
 namespace waybill::test {
 namespace {
@@ -224,6 +225,62 @@ TEST_CASE("http: topic, type and routing key are filled in, escaped, in path and
   CHECK_THROWS_WITH(open_http(server.url("/{topic}?mode=batch")), Contains("batch"));
 }
 
+TEST_CASE("an address, a header and a broker's name have the same placeholders, and each its own escapes") {
+  struct Row {
+    std::string name, in_address, in_header, at_broker;
+  };
+  const Row row = GENERATE(values<Row>({
+      {"{topic}", "t%2F%20%C3%BC", "t/%20%C3%BC", "t/ ü"},
+      {"{routing_key}", "%7Btopic%7D", "{topic}", "{topic}"},
+      {"{event_type}", "ORDER_PAID", "ORDER_PAID", "ORDER_PAID"},
+      {"{aggregate_type}", "ORDER", "ORDER", "ORDER"},
+      {"{aggregate_id}", "7%3F%25", "7?%25", "7?%"},
+      {"{event_no}", "E1", "E1", "E1"},
+      {"{origin}", "shop", "shop", ""},  // messages_of() knows no store.
+      {"{delivery}", "42", "42", "42"},
+  }));
+  CAPTURE(row.name);
+  Event event = sample_event("E1", "7?%");
+  event.id = 42;
+  event.topic = "t/ ü";
+  event.routing_key = "{topic}";
+  event.published_time.reset();
+
+  HttpServer server([](const HttpRequest&) { return http_reply(204); });
+  HttpOptions options;
+  options.target = Url::parse(server.url("/in/" + row.name));
+  options.query = "v=" + row.name;
+  options.headers = {"X-Value: {" + row.name + "}"};
+  options.token = "a" + row.name;
+  options.origin = [] { return "shop"; };
+  REQUIRE(make_http_transport(options)->deliver(std::vector{event}, kBudget).front().kind == Kind::delivered);
+  const HttpRequest request = server.requests().at(0);
+  CHECK(request.target == "/in/" + row.in_address + "?v=" + row.in_address);
+  CHECK(request.headers.at("x-value") == "{" + row.in_header + "}");
+  CHECK(request.headers.at("authorization") == "Bearer a" + row.name);
+  CHECK_THROWS_WITH(open_http(server.url("/" + row.name + "?mode=batch")), Contains("batch"));
+  CHECK_NOTHROW(open_http(server.url("/?header=X-Value:" + row.name)));
+
+  static constexpr brokers::Broker kBroker{
+      .name = "Topics", .scheme = "topics", .port = 1, .producer = {"HOST/TOPIC", {}}};
+  const Url url = Url::parse("topics://broker.invalid/to." + row.name);
+  if (row.at_broker.empty())
+    CHECK_THROWS_WITH(brokers::messages_of(kBroker, url, {&event, 1}), Contains(row.name + ", which is empty"));
+  else
+    CHECK(brokers::messages_of(kBroker, url, {&event, 1}).at(0).topic == "to." + row.at_broker);
+}
+
+TEST_CASE("http: {delivery} does not rest on the row's id in a store that is refilled at each start") {
+  HttpServer server([](const HttpRequest&) { return http_reply(204); });
+  HttpOptions options;
+  options.target = Url::parse(server.url("/{delivery}"));
+  options.is_store_ephemeral = [] { return true; };
+  Event event = sample_event("E1", "A");
+  for (event.id = 1; event.id <= 2; ++event.id)
+    (void)make_http_transport(options)->deliver(std::vector{event}, kBudget);
+  CHECK(server.requests().at(0).target == server.requests().at(1).target);
+}
+
 TEST_CASE("http: a value that would lead to another path is refused") {
   HttpServer server([](const HttpRequest&) { return http_reply(204); });
   const auto meets = [&](const std::string& path, std::optional<std::string> key) {
@@ -247,7 +304,7 @@ TEST_CASE("http: escapes that the receiver's address has itself reach it as they
     return server.requests().back().target;
   };
   for (const std::string path : {"/a%2Fb", "/a%2fb/100%25", "/%3A%40%2B%3B%3D%26%2C%3F%23%20", "/%41%7e", "/%7Bid%7D",
-                                 "/%D6%D0%FF", "/a//b/./%2E%2E/:@+;=&,"})
+                                 "/%7Bevent_no%7D", "/%D6%D0%FF", "/a//b/./%2E%2E/:@+;=&,"})
     CHECK(sent(path + "?timeout=9s") == path);
   CHECK(sent("/a%2Fb/{event_type}/%7bevent_type%7D/ü") == "/a%2Fb/ORDER_PAID/ORDER_PAID/%C3%BC");
   CHECK(sent("/a%25252Fb") == "/a%252Fb");

@@ -28,7 +28,7 @@ SCANNER = "backends/src/sqlite/sqlite_claim.cpp"
 PASSES = "backends/src/sql/claim/claim_passes.cpp"
 SQLITE = "backends/src/sqlite/sqlite_delivery.cpp"
 QUEUE = "core/src/engine/write_once/new_event_queue.cpp"
-SETTLEMENTS = "core/src/engine/write_once/settlements.cpp"
+SETTLEMENTS = "core/src/engine/write_once/connection.cpp"
 SHARED = "core/src/engine/write_once/shared.cpp"
 
 # The histories in which a fault is sought, as conditions in C++ on the scenario `one` and its `first` destination.
@@ -95,7 +95,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            ("core/src/engine/relay/lane_settlements.cpp", "dies = makes_event_dead(event, outcome)",
+            ("core/src/engine/relay/lane.cpp", "dies = makes_event_dead(event, outcome)",
              "dies = !MUTANT && makes_event_dead(event, outcome)")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),

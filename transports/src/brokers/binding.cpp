@@ -91,6 +91,12 @@ std::string key_template_of(const Broker& broker, const Settings& settings) {
   return text;
 }
 
+/// Values are not escaped, since the broker decides what a name may hold.
+void append_to_topic(const transports::Placeholder& placeholder, std::string_view value, std::string& topic) {
+  if (value.empty()) throw InvalidEvent("", "its address names " + std::string{placeholder.name} + ", which is empty");
+  topic += value;
+}
+
 /// Returns the payload as it stood in the table's column, which is what Debezium sends. A text that was not JSON has
 /// been quoted to make it a payload, and this undoes that. A string whose content is JSON can't have come about that
 /// way, so it was in the column with its quotes.
@@ -130,17 +136,15 @@ MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
 // Returns which fields of an event choose its topic and routing key. Events that agree in those share an endpoint,
 // which the relay can pause by itself.
 EndpointFields MessageWriter::endpoint_fields() const {
-  return {address_uses_placeholder("{topic}"), address_uses_placeholder("{event_type}"),
-          address_uses_placeholder("{routing_key}")};
+  return topic_template_.endpoint_fields(routing_key_template_.endpoint_fields());
 }
 
 bool MessageWriter::fields_determine_address() const {
-  return !address_uses_placeholder("{aggregate_type}") && !address_uses_placeholder("{aggregate_id}") &&
-         !address_uses_placeholder("{event_no}") && !address_uses_placeholder("{delivery}");
+  return !topic_template_.varies_within_endpoint() && !routing_key_template_.varies_within_endpoint();
 }
 
 Message MessageWriter::write(const Event& event, const transports::StoreIdentity& store) const {
-  Message message{.topic = topic_template_.fill(event, store, is_topic_from_url_path_),
+  Message message{.topic = topic_template_.fill(event, store, is_topic_from_url_path_ ? append_to_topic : nullptr),
                   .routing_key = routing_key_template_.fill(event, store),
                   .key = key_template_.fill(event, store),
                   .id = id_template_.fill(event, store),

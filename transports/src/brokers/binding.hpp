@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "brokers/name_template.hpp"
+#include "common/name_template.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/transports/broker_client.hpp"
 
@@ -30,9 +30,6 @@ class MessageWriter {
   enum class Mode { binary, structured, minimal, debezium, debezium_json };
 
   [[nodiscard]] static Mode mode_named(std::string_view name);
-  [[nodiscard]] bool address_uses_placeholder(std::string_view name) const {
-    return topic_template_.has_placeholder(name) || routing_key_template_.has_placeholder(name);
-  }
   void put_cloudevent(const Event& event, std::string_view origin, Message& message) const;
   void put_minimal(const Event& event, std::string_view origin, Message& message) const;
   void put_as_debezium(const Event& event, Message& message) const;
@@ -48,10 +45,10 @@ class MessageWriter {
   decltype(Broker::excludes_header) excludes_header_;
   Mode mode_;
   bool is_topic_from_url_path_;
-  NameTemplate topic_template_;
-  NameTemplate routing_key_template_;
-  NameTemplate key_template_;
-  NameTemplate id_template_;
+  transports::NameTemplate topic_template_;
+  transports::NameTemplate routing_key_template_;
+  transports::NameTemplate key_template_;
+  transports::NameTemplate id_template_;
 };
 
 }  // namespace waybill::brokers

@@ -46,10 +46,5 @@ std::function<StoreIdentity()> store_identity_reader(const OpenContext& context)
   };
 }
 
-std::function<std::string()> origin_of_store(const OpenContext& context) {
-  if (!context.open_store) return {};
-  return [identity = store_identity_reader(context)] { return identity().origin; };
-}
-
 }  // namespace transports
 }  // namespace waybill

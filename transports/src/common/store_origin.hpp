@@ -15,7 +15,5 @@ using detail::StoreIdentity;
 /// Returns a function that gives the identity, or an empty one if the context has no store. A store gets its random
 /// origin at the first call and not at `init`, because that file may be copied to many devices.
 [[nodiscard]] std::function<StoreIdentity()> store_identity_reader(const OpenContext& context);
-/// The same, for the origin alone.
-[[nodiscard]] std::function<std::string()> origin_of_store(const OpenContext& context);
 
 }  // namespace waybill::transports

@@ -29,7 +29,7 @@ class FreshHttpTransport final : public ITransport, public ISender {
         debug_(context.debug),
         sign_secrets_(context.sign_secrets),
         refuse_address_(context.refuse_address),
-        origin_(origin_of_store(context)),
+        identity_(store_identity_reader(context)),
         stamps_(stamps()),
         inner_(open()) {}
 
@@ -96,7 +96,10 @@ class FreshHttpTransport final : public ITransport, public ISender {
     for (const std::string& line : options.headers)
       if (const std::string conflict = conflict_of_header(line); log_ && !conflict.empty() && !sets_host(line))
         log_(LogLevel::warning, url_.host + ": header_file: " + conflict + "; take it out, as header= would refuse it");
-    options.origin = origin_;
+    if (identity_) {
+      options.origin = [read = identity_] { return read().origin; };
+      options.is_store_ephemeral = [read = identity_] { return read().is_ephemeral; };
+    }
     options.debug = debug_;
     options.sign_secrets.insert(options.sign_secrets.end(), sign_secrets_.begin(), sign_secrets_.end());
     options.refuse_address = refuse_address_;
@@ -131,7 +134,7 @@ class FreshHttpTransport final : public ITransport, public ISender {
   std::function<void(std::string_view)> debug_;
   std::vector<std::string> sign_secrets_;
   std::function<std::string(std::string_view)> refuse_address_;
-  std::function<std::string()> origin_;
+  std::function<StoreIdentity()> identity_;
   Stamps stamps_;
   Duration looked_at_{0};
   std::shared_ptr<IPoller> poller_;  ///< These two are kept for the sender that reads the files again.
@@ -144,7 +147,8 @@ class FreshHttpTransport final : public ITransport, public ISender {
 TransportRegistry::Entry entry(const std::string& scheme) {
   return {[](const Url& url, const OpenContext& context) { return std::make_unique<FreshHttpTransport>(url, context); },
           scheme + "://[USER@]HOST[:PORT]/PATH", "CloudEvents over HTTP, optionally signed as Standard Webhooks",
-          http_option_specs(), [](const Url& url, const Event& event) { (void)UrlTemplate(url, "").fill(event); }};
+          http_option_specs(),
+          [](const Url& url, const Event& event) { (void)UrlTemplate(url, "").fill(event, {"origin"}); }};
 }
 
 }  // namespace

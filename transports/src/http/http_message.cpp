@@ -109,6 +109,7 @@ RequestWriter::RequestWriter(const HttpOptions& options)
       headers_(options),
       signer_(options.sign_secrets),
       origin_(options.origin),
+      is_store_ephemeral_(options.is_store_ephemeral),
       to_waybill_(options.target.path.ends_with("/api/v1/events") && !sends_text_),
       confined_(options.refuse_address) {
   if (mode_ == HttpMode::batch && !address_.is_fixed())
@@ -124,8 +125,9 @@ RequestWriter::RequestWriter(const HttpOptions& options)
 }
 
 Request RequestWriter::write(const Event& event, Timestamp now) const {
+  const StoreIdentity store = store_identity();
   Request request;
-  request.url = address_.fill(event);
+  request.url = address_.fill(event, store);
   if (confined_ && path_climbs(std::string_view{request.url}.substr(0, request.url.find('?'))))
     throw InvalidEvent("", "its values would put .. into the path of its address");
   std::vector<Attribute> attributes = cloudevent_attributes(event);
@@ -146,15 +148,16 @@ Request RequestWriter::write(const Event& event, Timestamp now) const {
   }
   put_trace(attributes, event, request.headers);
   request.headers.push_back(header("", "Idempotency-Key", event.event_no));
-  finish(request, event, event.event_no, now);
+  finish(request, event, store, event.event_no, now);
   if (has_envelope) borrow_enveloped_payload(event.event_payload, request);  // The signature needed it in one piece.
   return request;
 }
 
 Request RequestWriter::write_batch(const Event& first, std::span<const std::string_view> objects,
                                    HttpCompression compression, Timestamp now) const {
+  const StoreIdentity store = store_identity();
   Request request;
-  request.url = address_.fill(first);
+  request.url = address_.fill(first, store);
   request.body = "[";
   for (const std::string_view object : objects) request.body.append(request.body.size() > 1 ? "," : "").append(object);
   request.body += "]";
@@ -166,15 +169,19 @@ Request RequestWriter::write_batch(const Event& first, std::span<const std::stri
     if (!headers_.has("Prefer")) request.headers.emplace_back("Prefer: return=minimal");
   }
   // The same events have the same id when they are sent again, and others another: receivers may drop an id they know.
-  finish(request, first, signer_.empty() ? "" : "batch_" + digest_of(request.body), now);
+  finish(request, first, store, signer_.empty() ? "" : "batch_" + digest_of(request.body), now);
   return request;
 }
 
-void RequestWriter::finish(Request& request, const Event& event, std::string_view webhook_id, Timestamp now) const {
-  const std::string origin = origin_ ? origin_() : "";
-  if (!origin.empty()) request.headers.push_back(header("", kOriginHeader, origin));
-  if (!signer_.empty()) sign(request, webhook_id, origin, now);
-  headers_.fill(event, request.headers);
+StoreIdentity RequestWriter::store_identity() const {
+  return {origin_ ? origin_() : "", is_store_ephemeral_ && is_store_ephemeral_()};
+}
+
+void RequestWriter::finish(Request& request, const Event& event, const StoreIdentity& store,
+                           std::string_view webhook_id, Timestamp now) const {
+  if (!store.origin.empty()) request.headers.push_back(header("", kOriginHeader, store.origin));
+  if (!signer_.empty()) sign(request, webhook_id, store.origin, now);
+  headers_.fill(event, store, request.headers);
   request.own_headers = headers_.size();
 }
 

@@ -60,8 +60,10 @@ class RequestWriter {
                                     HttpCompression compression, Timestamp now) const;
 
  private:
+  [[nodiscard]] StoreIdentity store_identity() const;
   /// The origin, the signature when there is one, and the route's own headers.
-  void finish(Request& request, const Event& event, std::string_view webhook_id, Timestamp now) const;
+  void finish(Request& request, const Event& event, const StoreIdentity& store, std::string_view webhook_id,
+              Timestamp now) const;
   void sign(Request& request, std::string_view webhook_id, std::string_view origin, Timestamp now) const;
 
   HttpMode mode_;
@@ -71,6 +73,7 @@ class RequestWriter {
   OwnHeaders headers_;
   WebhookSigner signer_;
   std::function<std::string()> origin_;
+  std::function<bool()> is_store_ephemeral_;
   bool to_waybill_;  ///< the path is that of `waybill serve`, which takes every mode
   bool confined_;    ///< the path must stay what was allowed
 };

@@ -82,9 +82,11 @@ std::string invalid_header_reason(std::string_view line, const HttpOptions& opti
   if (same("Authorization") && (!options.token.empty() || !options.target.user.empty()))
     return name + " is set by the " + (options.token.empty() ? "URL's user" : "bearer token") + "; leave one out";
   if (!has_unknown_placeholder(value)) return {};
-  std::string fault = name + " has a name in braces that is not one of";
-  for (const HttpPlaceholder& one : kHttpPlaceholders) fault.append(" ").append(one.name);
-  return fault;
+  return name + " has a name in braces that is not one of" + placeholder_names();
+}
+
+void append_to_header(const Placeholder& /*placeholder*/, std::string_view value, std::string& line) {
+  percent_encode(value, kInHeader, line);
 }
 
 }  // namespace
@@ -95,37 +97,28 @@ OwnHeaders::OwnHeaders(const HttpOptions& options) {
     if (!is_header_line(line)) throw ConfigError(which + " is not of the form 'Name: value'");
     // With a wrong Content-Length, the rest of a body would be read as the next request.
     if (lowercase_header_name_of(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
-    // The line is split into parts, each a text and the placeholder after it. `X-Id: {topic}!` becomes the part `X-Id:
-    // ` with {topic}, and the part `!` without one.
-    std::vector<TextAndPlaceholder>& parts = lines_.emplace_back(1);
-    while (!line.empty()) {
-      const HttpPlaceholder* field = parts.back().placeholder = placeholder_at(line);
-      if (field == nullptr) parts.back().text += line.front();
-      if (field != nullptr) parts.emplace_back();
-      line.remove_prefix(field == nullptr ? 1 : field->name.size());
-    }
-    is_fixed_ = is_fixed_ && parts.size() == 1;
+    lines_.push_back({lowercase_header_name_of(line), NameTemplate(line, NameTemplate::OtherBraces::text)});
   }
   if (options.token.empty()) return;
-  lines_.push_back({{"Authorization: Bearer " + options.token}});
-  if (!is_header_line(lines_.back().front().text)) throw ConfigError("the token holds what a header can't");
+  authorization_ = "Authorization: Bearer " + options.token;
+  if (!is_header_line(authorization_)) throw ConfigError("the token holds what a header can't");
 }
 
-void OwnHeaders::fill(const Event& event, std::vector<std::string>& lines) const {
-  for (const std::vector<TextAndPlaceholder>& parts : lines_) {
-    std::string& line = lines.emplace_back();  // libcurl leaves it out if its value stays empty
-    for (const TextAndPlaceholder& part : parts) {
-      line += part.text;
-      if (part.placeholder != nullptr) percent_encode(part.placeholder->value(event), kInHeader, line);
-    }
-  }
+void OwnHeaders::fill(const Event& event, const StoreIdentity& store, std::vector<std::string>& lines) const {
+  // libcurl leaves out a line whose value stays empty.
+  for (const Line& line : lines_) lines.push_back(line.text.fill(event, store, append_to_header));
+  if (!authorization_.empty()) lines.push_back(authorization_);
 }
 
 bool OwnHeaders::has(std::string_view name) const {
-  return std::any_of(lines_.begin(), lines_.end(), [&](const std::vector<TextAndPlaceholder>& parts) {
-    const std::string& line = parts.front().text;
-    return line.find(':') == name.size() && lowercase_header_name_of(line) == lowercase_header_name_of(name);
-  });
+  if (size() == 0) return false;  // Each attribute of each event asks.
+  const std::string wanted = lowercase_header_name_of(name);
+  if (wanted == "authorization" && !authorization_.empty()) return true;
+  return std::any_of(lines_.begin(), lines_.end(), [&](const Line& line) { return line.lowercase_name == wanted; });
+}
+
+bool OwnHeaders::is_fixed() const {
+  return std::all_of(lines_.begin(), lines_.end(), [](const Line& line) { return line.text.is_fixed(); });
 }
 
 /// Returns whether CloudEvents' binary mode always sends this attribute, as the header `ce-NAME`.

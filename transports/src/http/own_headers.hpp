@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "http/placeholders.hpp"
+#include "common/name_template.hpp"
 #include "waybill/transports/http.hpp"
 
 namespace waybill::transports {
@@ -17,20 +17,20 @@ class OwnHeaders {
   explicit OwnHeaders(const HttpOptions& options);
 
   /// Appends each as "Name: value", with the event's values percent-encoded as in ce- headers.
-  void fill(const Event& event, std::vector<std::string>& lines) const;
+  void fill(const Event& event, const StoreIdentity& store, std::vector<std::string>& lines) const;
   /// The name is compared without regard to case.
   [[nodiscard]] bool has(std::string_view name) const;
   /// Returns true if the headers have no placeholders, and so are the same for every event.
-  [[nodiscard]] bool is_fixed() const noexcept { return is_fixed_; }
-  [[nodiscard]] std::size_t size() const noexcept { return lines_.size(); }
+  [[nodiscard]] bool is_fixed() const;
+  [[nodiscard]] std::size_t size() const noexcept { return lines_.size() + (authorization_.empty() ? 0 : 1); }
 
  private:
-  struct TextAndPlaceholder {
-    std::string text;
-    const HttpPlaceholder* placeholder{nullptr};  ///< If it is set, its value follows the text.
+  struct Line {
+    std::string lowercase_name;
+    NameTemplate text;  ///< "Name: value"
   };
-  std::vector<std::vector<TextAndPlaceholder>> lines_;
-  bool is_fixed_{true};
+  std::vector<Line> lines_;
+  std::string authorization_;  ///< The token's line, or empty. It is no template, because a token may hold braces.
 };
 
 /// Returns whether binary mode sends this attribute however little room is left, and whatever the route's headers are.

@@ -3,39 +3,48 @@
 #include <algorithm>
 
 #include "waybill/error.hpp"
+#include "core/internal/quoting.hpp"
 
 namespace waybill::transports {
 namespace {
 
 constexpr PlainCharacters kInValue("");
-constexpr PlainCharacters kInPath("/:@!$&'()*+,;=");
-constexpr PlainCharacters kInQuery("/:@!$&'()*+,;=?");
+// Braces stay for NameTemplate, which lets none of them through.
+constexpr PlainCharacters kInPath("/:@!$&'()*+,;={}");
+constexpr PlainCharacters kInQuery("/:@!$&'()*+,;=?{}");
 
 bool is_hex(char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); }
 
 /// What the user wrote: escapes are meant as such.
-void encode_literal(std::string_view text, const PlainCharacters& plain, std::string& out) {
+std::string encode_literal(std::string_view text, const PlainCharacters& plain) {
+  std::string out;
   for (std::size_t at = 0; at < text.size(); ++at) {
     if (text[at] == '%' && at + 2 < text.size() && is_hex(text[at + 1]) && is_hex(text[at + 2]))
       out += '%';
     else
       percent_encode(text.substr(at, 1), plain, out);
   }
+  return out;
 }
 
 std::string authority_of(const Url& target) {
+  // `*` and port 0 mean "any", which only a listener can use.
+  if (!target.has_authority || target.host.empty() || target.host.find('*') != std::string::npos || target.port == 0)
+    throw ConfigError(target.scheme + ": names no host; write " + target.scheme + "://HOST/PATH, got '" +
+                      target.redacted() + "'");
   const bool ipv6 = target.host.find(':') != std::string::npos;
   std::string text = target.scheme + "://" + (ipv6 ? "[" + target.host + "]" : target.host);
   if (target.port) text += ":" + std::to_string(*target.port);
   return text;
 }
 
-/// Libraries that build URLs escape braces, so `%7Btopic%7D` is a placeholder, too. Other escaped braces are text.
+/// Libraries that build URLs escape braces, so `%7Btopic%7D` is a placeholder, too. That holds only for the fields of
+/// an endpoint. Other escaped braces are text, as in the addresses that are in use.
 std::string with_plain_placeholders(std::string path) {
   for (std::size_t open = path.find("%7"); open != std::string::npos; open = path.find("%7", open + 1)) {
     const std::size_t size = std::min(path.find("%7", open + 1), path.size()) + 3 - open;
-    const HttpPlaceholder* found = placeholder_at(percent_decode(path.substr(open, size)).value_or(""));
-    if (found != nullptr && found->in_address != nullptr) path.replace(open, size, found->name);
+    const Placeholder* found = placeholder_at(percent_decode(path.substr(open, size)).value_or(""));
+    if (found != nullptr && found->endpoint_field != nullptr) path.replace(open, size, found->name);
   }
   return path;
 }
@@ -47,53 +56,29 @@ std::string without_double_escapes(std::string path) {
   return path;
 }
 
+void append_to_query(const Placeholder& /*placeholder*/, std::string_view value, std::string& query) {
+  percent_encode(value, kInValue, query);
+}
+
+void append_to_path(const Placeholder& placeholder, std::string_view value, std::string& path) {
+  percent_encode(value, kInValue, path);
+  const std::string segment = percent_decode(path.substr(path.rfind('/') + 1)).value_or("");
+  if (!value.empty() && segment != "." && segment != "..") return;
+  const std::string name{placeholder.name.substr(1, placeholder.name.size() - 2)};
+  throw InvalidEvent(name, "its address names " + name + ", which is '" + std::string(value) + "'");
+}
+
 }  // namespace
 
-UrlTemplate::UrlTemplate(const Url& target, const std::string& query) {
-  // `*` and port 0 mean "any", which only a listener can use.
-  if (!target.has_authority || target.host.empty() || target.host.find('*') != std::string::npos || target.port == 0)
-    throw ConfigError(target.scheme + ": names no host; write " + target.scheme + "://HOST/PATH, got '" +
-                      target.redacted() + "'");
-  parts_.push_back({authority_of(target)});
-  add(target.path.empty() ? "/" : without_double_escapes(with_plain_placeholders(target.written_path())), kInPath);
-  path_parts_ = parts_.size();
-  if (query.empty()) return;
-  parts_.push_back({"?"});
-  add(query, kInQuery);
-}
+UrlTemplate::UrlTemplate(const Url& target, const std::string& query)
+    : authority_(authority_of(target)),
+      path_(target.path.empty()
+                ? "/"
+                : encode_literal(without_double_escapes(with_plain_placeholders(target.written_path())), kInPath)),
+      query_(query.empty() ? "" : '?' + encode_literal(query, kInQuery)) {}
 
-void UrlTemplate::add(std::string_view text, const PlainCharacters& plain) {
-  while (!text.empty()) {
-    const std::size_t brace = std::min(text.find_first_of("{}"), text.size());
-    if (parts_.back().field != nullptr) parts_.push_back({});
-    encode_literal(text.substr(0, brace), plain, parts_.back().text);
-    text.remove_prefix(brace);
-    if (text.empty()) return;
-    const std::string_view name = text.substr(0, std::min(text.find('}'), text.size() - 1) + 1);
-    const HttpPlaceholder* found = placeholder_at(name);
-    if (found == nullptr || found->in_address == nullptr)
-      throw ConfigError("'" + std::string(name) + "' in the address is not {topic}, {event_type} or {routing_key}");
-    parts_.back().field = found;
-    fields_.*(found->in_address) = true;
-    text.remove_prefix(name.size());
-  }
-}
-
-std::string UrlTemplate::fill(const Event& event) const {
-  std::string url;
-  for (std::size_t at = 0; at < parts_.size(); ++at) {
-    url += parts_[at].text;
-    const HttpPlaceholder* field = parts_[at].field;
-    if (field == nullptr) continue;
-    const std::string_view value = field->value(event);
-    percent_encode(value, kInValue, url);
-    if (at >= path_parts_) continue;
-    const std::string segment = percent_decode(url.substr(url.rfind('/') + 1)).value_or("");
-    if (!value.empty() && segment != "." && segment != "..") continue;
-    const std::string name{field->name.substr(1, field->name.size() - 2)};
-    throw InvalidEvent(name, "its address names " + name + ", which is '" + std::string(value) + "'");
-  }
-  return url;
+std::string UrlTemplate::fill(const Event& event, const StoreIdentity& store) const {
+  return authority_ + path_.fill(event, store, append_to_path) + query_.fill(event, store, append_to_query);
 }
 
 }  // namespace waybill::transports

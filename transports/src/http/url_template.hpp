@@ -1,12 +1,9 @@
 #pragma once
-// The address of an event: a URL whose path and query may name the event's topic, type or routing key.
+// The address of an event: a URL whose path and query may have placeholders, such as {topic}.
 
 #include <string>
-#include <string_view>
-#include <vector>
 
-#include "core/internal/quoting.hpp"
-#include "http/placeholders.hpp"
+#include "common/name_template.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event.hpp"
 #include "waybill/url.hpp"
@@ -17,26 +14,20 @@ namespace waybill::transports {
 class UrlTemplate {
  public:
   /// %XX in path and query stays as it is. Throws ConfigError for a URL without a host to connect to, and for a name in
-  /// braces that is none of the three.
+  /// braces that is no placeholder.
   UrlTemplate(const Url& target, const std::string& query);
 
   /// Throws InvalidEvent when its values would lead to another path: an empty one, "." and "..".
-  [[nodiscard]] std::string fill(const Event& event) const;
+  [[nodiscard]] std::string fill(const Event& event, const StoreIdentity& store) const;
   /// True when every event has the same address.
-  [[nodiscard]] bool is_fixed() const noexcept { return !fields_.any(); }
-  /// Those that it names.
-  [[nodiscard]] EndpointFields fields() const noexcept { return fields_; }
+  [[nodiscard]] bool is_fixed() const noexcept { return path_.is_fixed() && query_.is_fixed(); }
+  /// Those that it names, of the fields that choose an endpoint.
+  [[nodiscard]] EndpointFields fields() const { return path_.endpoint_fields(query_.endpoint_fields()); }
 
  private:
-  struct Part {
-    std::string text;                       ///< escaped
-    const HttpPlaceholder* field{nullptr};  ///< whose value stands behind the text; may be none
-  };
-  void add(std::string_view text, const PlainCharacters& plain);
-
-  EndpointFields fields_;
-  std::vector<Part> parts_;
-  std::size_t path_parts_{0};  ///< of parts_; behind them comes the query
+  std::string authority_;  ///< with the scheme
+  NameTemplate path_;
+  NameTemplate query_;  ///< with its `?`, or empty
 };
 
 }  // namespace waybill::transports

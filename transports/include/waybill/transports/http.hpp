@@ -24,15 +24,15 @@ enum class HttpCompression { none, gzip };
 
 /// The defaults are those of the URL options of the same name.
 struct HttpOptions {
-  /// http or https; path and `query` may hold {topic}, {event_type} and {routing_key}. Its options are not used.
+  /// http or https; path and `query` may hold placeholders, such as {topic}. Its options are not used.
   Url target;
   std::string query;  ///< what stands behind '?'; what is not escaped will be
   HttpMode mode{HttpMode::binary};
   std::size_t batch_events{100};
   std::size_t batch_bytes{1U << 20};
   std::string method{"POST"};
-  /// Further ones, "Name: value". A value may hold the address's placeholders, {aggregate_type}, {aggregate_id} and
-  /// {event_no}, which are filled in percent-encoded. Values are secrets: neither reasons nor `debug` show them.
+  /// Further ones, "Name: value". A value may hold the same placeholders as the address, which are filled in
+  /// percent-encoded. Values are secrets: neither reasons nor `debug` show them.
   std::vector<std::string> headers;
   std::string token;                           ///< sent as bearer token
   std::vector<std::string> sign_secrets;       ///< whsec_… (HMAC-SHA256) or whsk_… (ed25519); each signs
@@ -64,6 +64,9 @@ struct HttpOptions {
   /// Of batch mode. Signatures and `batch_bytes` apply to the body before compression. A receiver that can't read gzip
   /// is unavailable, whatever status it says so with; to find that out, it may be sent empty batches.
   HttpCompression compression{HttpCompression::none};
+  /// Says whether the events' store is filled anew from a log at each start, so that {delivery} must not rest on the
+  /// ids of its rows. As `origin`, it may throw TransportError or be empty.
+  std::function<bool()> is_store_ephemeral{};
 };
 
 /// What an answer makes of an event, unless the options say otherwise:

@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "brokers/message_template.hpp"
-#include "brokers/name_template.hpp"
+#include "common/name_template.hpp"
 #include "core/internal/external_sort.hpp"
 #include "core/internal/fitted.hpp"
 #include "core/internal/text.hpp"
@@ -70,7 +70,7 @@ class TopicArrivals final : public IArrivals {
     const auto unknown = [](const Event&) { return Reach::unknown; };
     try {
       const Url url = Url::parse(text);
-      const NameTemplate topic{std::string_view{url.path}.substr(url.path.empty() ? 0 : 1)};
+      const transports::NameTemplate topic{std::string_view{url.path}.substr(url.path.empty() ? 0 : 1)};
       if (topic.has_placeholder("{routing_key}") || topic.has_placeholder("{origin}") ||
           topic.has_placeholder("{delivery}"))
         return unknown;
