@@ -153,7 +153,7 @@ inline constexpr std::string_view kFailedPass = "failed maintenance";
 /// + "purge" or "archive". Ranges of keys with the time of their oldest finished event (RemovableRowFinder), by
 /// maintenance.
 inline constexpr Note<std::string> kDueRanges{"due for "};
-/// The counts of events by blocks of ids (BlockRollupState), by maintenance.
+/// The counts of events by blocks of ids (BlockRollupState), by rollups.
 inline constexpr Note<std::string> kCountBlocks{"count blocks"};
 /// The id and state of a row that the database refuses to change, and its reason, by relays.
 inline constexpr Note<std::string> kRefusedRow{"refused row"};

@@ -242,6 +242,33 @@ TEST_CASE_METHOD(LargeTable, "the daily counts scan a table once, and afterwards
   CHECK(counted() == kRows + 10);
 }
 
+TEST_CASE_METHOD(LargeTable, "a rollup in the foreground finds at once what maintenance leaves to its daily audit") {
+  add_rows();
+  change("deleted = 1", "id = 3500");
+  REQUIRE(counted() == kRows - 1);
+  change("deleted = 0", "id = 3500");
+  REQUIRE(counted() == kRows - 1);
+  const auto command = file.open();
+  CHECK(command->rollup(100) == RollupResult{1, false});
+  CHECK(counted() == kRows);
+  const std::int64_t version = number_of(sql, "PRAGMA data_version");
+  CHECK(reads.during([&] { return command->rollup(100); }) == kRows);
+  CHECK(number_of(sql, "PRAGMA data_version") == version);
+}
+
+TEST_CASE_METHOD(LargeTable, "a rollup in the foreground audits once, however many calls its days take") {
+  add_rows();
+  REQUIRE(counted() == kRows);
+  // Ids that come this late have maintenance audit in each pass.
+  sql.exec("UPDATE biz_outbox_event SET id = -id, create_time = id * 86400000000 WHERE id BETWEEN 3501 AND 3502");
+  const auto command = file.open();
+  RollupResult result;
+  CHECK(reads.during([&] { return result = command->rollup(1); }) >= kRows);
+  REQUIRE(result.more);
+  while (result.more) CHECK(reads.during([&] { return result = command->rollup(1); }) < kRows / 2);
+  CHECK(command->daily_stats({}).size() == 3);
+}
+
 TEST_CASE_METHOD(LargeTable, "the daily counts leave out rows that are marked as deleted or have an unknown status") {
   add_rows(3);
   sql.exec("PRAGMA ignore_check_constraints = ON");

@@ -38,8 +38,7 @@ void insert_plain(SQLite::Database& database, const std::string& number, const s
       number + "', 'ORDER', '1', 'CREATED', 'plain', 'MQ', '{}', " + create_time + ", " + deleted + ")");
 }
 
-// A number that no count would give tells a day that was counted again from one that was not.
-TEST_CASE("a day in which nothing changed is not counted again") {
+TEST_CASE("a day in which nothing changed is not written again") {
   StoreFile file;
   file.clock->set(parse_time("2026-05-13T12:00:00Z").value());
   const auto store = file.create();
@@ -52,7 +51,7 @@ TEST_CASE("a day in which nothing changed is not counted again") {
   SQLite::Database database = file.other_program();
   const Rows expected{"2026-05-03 ORDER_CREATED 2 1", "2026-05-03 ORDER_CREATED 3 1"};
   REQUIRE(rows_of(database, kCounts) == expected);
-  REQUIRE(database.exec("UPDATE biz_event_stat SET event_type = 'STALE' WHERE publish_status = 2") == 1);
+  REQUIRE(database.exec("UPDATE biz_event_stat SET update_time = 7 WHERE publish_status = 3") == 1);
 
   append_created(*store, "today", file.clock->now());
   roll_up(*store);
@@ -60,13 +59,9 @@ TEST_CASE("a day in which nothing changed is not counted again") {
   (void)store->archive(file.clock->now(), 10);
   (void)store->purge(file.clock->now(), 10);
   roll_up(*store);
-  const auto is_stale = [&] {
-    return number_of(database, "SELECT count(*) FROM biz_event_stat WHERE event_type = 'STALE'") == 1;
-  };
-  CHECK(is_stale());
+  CHECK(number_of(database, "SELECT count(*) FROM biz_event_stat WHERE update_time = 7") == 1);
   append_created(*store, "late", old);
   roll_up(*store);
-  CHECK_FALSE(is_stale());
   CHECK(rows_of(database, kCounts).front() == "2026-05-03 ORDER_CREATED 0 1");
   CHECK(rows_of(database, kCounts).at(1) == expected.front());  // purged, but counted for ever
 }
@@ -74,11 +69,10 @@ TEST_CASE("a day in which nothing changed is not counted again") {
 TEST_CASE("a lower id that is delivered between two rollups is counted on its day") {
   StoreFile file;
   const auto store = file.create();
-  // In the background no index of the days is made, and their events are found by ranges of ids.
-  const bool by_ranges = GENERATE(false, true);
+  const bool in_background = GENERATE(false, true);
   const auto roll_up_afresh = [&] {
     const auto own = file.open();
-    if (by_ranges) own->services().work_in_background();
+    if (in_background) own->services().work_in_background();
     for (int calls = 0; own->rollup(1).more;) REQUIRE(++calls < 10);
   };
   SQLite::Database database = file.other_program();
@@ -125,16 +119,14 @@ TEST_CASE("a rollup that finds nothing writes nothing") {
   CHECK(number_of(database, "PRAGMA data_version") == before);
 }
 
-TEST_CASE("the index of the days is made by the first rollup only") {
+TEST_CASE("a rollup changes no schema, and a reader sees its counts") {
   StoreFile file;
   const auto store = file.create();
   append(*store, make_event("E1"));
   SQLite::Database database = file.other_program();
-  const std::string index = "SELECT count(*) FROM sqlite_schema WHERE name = 'idx_create_time'";
-  CHECK(number_of(database, index) == 0);
+  const std::int64_t before = number_of(database, "PRAGMA schema_version");
   roll_up(*store);
-  CHECK(number_of(database, index) == 1);
-  roll_up(*file.open());
+  CHECK(number_of(database, "PRAGMA schema_version") == before);
   CHECK(file.open(OpenMode::read_only)->daily_stats({}).size() == 1);
 }
 
@@ -203,7 +195,7 @@ Rows planned(SQLite::Database& database, const std::string& text) {
   return steps;
 }
 
-TEST_CASE("a rollup scans no table of events, whatever ANALYZE says") {
+TEST_CASE("a rollup reads events by ranges of ids and by small indexes, whatever ANALYZE says") {
   StatementTrace trace;
   StoreFile file;
   const auto store = file.create();
@@ -219,7 +211,7 @@ TEST_CASE("a rollup scans no table of events, whatever ANALYZE says") {
   if (GENERATE(false, true)) database.exec("ANALYZE");
   int looked_at = 0;
   for (const std::string& text : trace.texts()) {
-    for (const auto& query : {sql::sqlite::new_days, sql::sqlite::changed_days, sql::sqlite::count_day}) {
+    for (const auto& query : {sql::sqlite::rows_to_count, sql::sqlite::unfinished_ids}) {
       if (!fits(text, even_space(query))) continue;
       ++looked_at;
       INFO(text);
@@ -229,7 +221,7 @@ TEST_CASE("a rollup scans no table of events, whatever ANALYZE says") {
       }
     }
   }
-  CHECK(looked_at == 4);  // new_days has two tables
+  CHECK(looked_at == 2);
 }
 
 }  // namespace

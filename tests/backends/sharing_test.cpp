@@ -140,11 +140,10 @@ TEST_CASE("cancel, archive and purge skip a row that another program has changed
   CHECK(store->backlog().pending == 1);
 }
 
-TEST_CASE("the daily counts of a large file are correct without creating the index on create_time") {
+TEST_CASE("the daily counts are correct when events come for their days in any order") {
   StoreFile file;
   const auto store = file.create();
   SQLite::Database program = file.other_program();
-  program.exec("CREATE TABLE large AS SELECT zeroblob(5000000)");
   for (int n = 0; n < 40; ++n) {
     NewEvent event = make_event("E" + std::to_string(n));
     event.create_time = store->now() - 24h * (n * n % 7);
@@ -157,7 +156,6 @@ TEST_CASE("the daily counts of a large file are correct without creating the ind
                     "SELECT day || count(*) FROM (SELECT date(create_time / 1000000, 'unixepoch') || publish_status AS "
                     "day FROM biz_outbox_event) GROUP BY day ORDER BY 1"));
   }
-  CHECK(number_of(program, "SELECT count(*) FROM sqlite_schema WHERE name = 'idx_create_time'") == 0);
 }
 
 }  // namespace

@@ -71,9 +71,6 @@ void fill_a_buffer() {
   append(*store, make_event("B2"));
   file.other_program().exec("UPDATE biz_outbox_event SET event_no = CAST(event_no AS BLOB)");
   (void)deliver_all(*store);
-  (void)store->rollup(1);  // makes its index, which the other store has
-  file.other_program().exec("DELETE FROM biz_outbox_event");
-  (void)store->rollup(1);  // finds that the counts do not add up
 }
 
 void drop_in_order(StoreFile& file) {

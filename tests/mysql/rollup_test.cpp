@@ -96,20 +96,20 @@ TEST_CASE_METHOD(DailyCounts, "rollups come to an end though many days have rows
   CHECK(counts().empty());
 }
 
-// A status that no count would give tells a day that was counted again from one that was not.
-TEST_CASE_METHOD(DailyCounts, "a day that is over and done is not counted again", "[rollup]") {
+TEST_CASE_METHOD(DailyCounts, "a day that is over and done is not written again", "[rollup]") {
   database.run(kInsert + row(1, "2026-05-03 10:00:00") + ", " + row(2, "2026-05-03 11:00:00", 3));
   roll_up();
   clock->advance(24h);
   roll_up();
   REQUIRE(counts() == "2026-05-03 2 1, 2026-05-03 3 1");
-  database.run("UPDATE biz_event_stat SET publish_status = 4 WHERE publish_status = 2");
+  database.run("UPDATE biz_event_stat SET update_time = '2001-01-01'");
   database.run(kInsert + row(3, "2026-05-14 10:00:00"));
   roll_up();
+  CHECK(database.value("SELECT COUNT(*) FROM biz_event_stat WHERE update_time = '2001-01-01'") == "2");
   CHECK(store->archive(store->now() + 24000h, 10) == 2);
   CHECK(store->purge(store->now() + 24000h, 10) == 2);
   roll_up();
-  CHECK(counts() == "2026-05-03 3 1, 2026-05-03 4 1, 2026-05-14 2 1");
+  CHECK(counts() == "2026-05-03 2 1, 2026-05-03 3 1, 2026-05-14 2 1");
   database.run(kInsert + row(4, "2026-05-03 10:00:00"));
   roll_up();
   CHECK(counts() == "2026-05-03 2 2, 2026-05-03 3 1, 2026-05-14 2 1");
@@ -173,21 +173,15 @@ class ManyDays : public SeedTable {
   }
 };
 
-TEST_CASE_METHOD(ManyDays, "a rollup reads new events, unfinished ones and the days it counts by their indexes",
-                 "[rollup]") {
+TEST_CASE_METHOD(ManyDays, "a rollup reads unfinished events and a page of ids by their indexes", "[rollup]") {
   namespace texts = sql::mysql;
-  const std::string day = "(TO_DAYS(create_time) - 719528)";
-  const std::string highest = ask("SELECT MAX(id) AS id FROM biz_outbox_event").rows.at(0).at("id");
-  CHECK(rows_read(filled(std::string(texts::changed_days),
-                         {{"{day}", day}, {"{stat_day}", "(TO_DAYS(stat_date) - 719528)"}})) < 200);
-  CHECK(rows_read(filled(std::string(texts::new_days), {{"{day}", day},
-                                                        {"{table}", "biz_outbox_event"},
-                                                        {"id > ?", "id > " + highest},
-                                                        {"LIMIT ?", "LIMIT 100000"}})) < 200);
-  const std::int64_t one_day = rows_read(
-      filled(std::string(texts::count_day), {{"BETWEEN ? AND ?", "BETWEEN '2026-05-03' AND '2026-05-03 23:59:59.9'"}}));
-  CHECK(one_day > 1000);
-  CHECK(one_day < 2500);
+  CHECK(rows_read(std::string(texts::unfinished_ids)) < 200);
+  const std::int64_t one_page =
+      rows_read(filled(std::string(texts::rows_to_count), {{"{day}", "(TO_DAYS(create_time) - 719528)"},
+                                                           {"BETWEEN ? AND ?", "BETWEEN 0 AND 18446744073709551615"},
+                                                           {"LIMIT ?", "LIMIT 1000"}}));
+  CHECK(one_page >= 1000);
+  CHECK(one_page < 2500);  // The server reads the page a second time, from its temporary table.
 }
 
 }  // namespace

@@ -1,7 +1,5 @@
 """What each statement must select or change, said in Python."""
 
-from collections import Counter
-
 from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case, change,
                    claimable, counts, dead, due, groups, holds, is_in, least, new, ours, ran_out, recent, retryable,
                    rows, scheduled, timed, unsettled)
@@ -38,7 +36,7 @@ MAKES_NO_DIFFERENCE = {
     "count_finished": ("without update_time < moment", "bound of update_time < moment"),
     "last_published": ("without next_retry_time", "without retry_count"),
     "adopted_stale": "bound of d.next_retry_time > 0", "count_all": ASIDE, "list_cancelled": ASIDE,
-    "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time", "rows_up_to": ASIDE,
+    "count_dead": "without publish_status = 3", "first_pending": "without next_retry_time",
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
     "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
     "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": ("bound of", "without true"),
@@ -372,29 +370,7 @@ def cell(row):
     return row.stat_date if hasattr(row, "stat_date") else row.create_time // DAY, row.event_type, row.publish_status
 
 
-def changed_days(w):
-    difference = Counter(rows(unsettled, cell)(w))
-    difference.subtract({cell(r): r.event_count for r in w.stat if r.publish_status in (PENDING, HELD, FAILED)})
-    return {key[0] for key, count in difference.items() if count != 0}
-
-
-def count_day(w, tables=("event", "archive")):
-    for table in tables:
-        yield from groups(lambda e: recent(e) and not e.deleted, lambda e: cell(e)[1:], table)(w)
-
-
-case("changed_days", changed_days, [])
-case("count_day", count_day, sqlite=[PAST, NOW], mysql=[PAST, NOW] * 2, columns=3, names={"ids": "1"})
-case("count_day", lambda w: count_day(w, ["archive"]), sqlite=[PAST, NOW], columns=3, names={"ids": "0"})
-case("new_days", lambda w: {cell(e)[0] for e in w.event if e.id > 9}, sqlite=[9], mysql=[9, 99])
-case("first_created", least(lambda e: e.create_time >= NOW, lambda e: e.create_time), mysql=[NOW])
-case("rows_created", counts(recent), mysql=[PAST, NOW])
-case("rows_up_to",
-     lambda w: [sum(e.id <= ONE and not e.deleted for e in w.event) + sum(e.id <= ONE for e in w.archive)],
-     sqlite=[ONE])
-case("all_days", lambda w: {cell(e)[0] for e in w.event if not e.deleted}, sqlite=[])
 case("purge_counts", groups(lambda e: e.id in SOME and not e.deleted, cell), sqlite=[SOME_JSON], mysql=[], columns=4)
-case("stat_of_day", rows(lambda r: r.stat_date == TODAY, lambda r: r.event_type, "stat"), [TODAY])
 case("drop_stat", rows(lambda r: cell(r) == (TODAY, "a", DONE), cell, "stat"), [TODAY, "a", DONE], shows="{stat_day}")
 case("unqueue_day", rows(lambda r: r.stat_date == TODAY, lambda r: TODAY, "day"), [TODAY], shows="{stat_day}")
 case("daily_stats", rows(lambda r: r.event_count, cell, "stat"), sqlite=[None] * 3, mysql=[], columns=3,

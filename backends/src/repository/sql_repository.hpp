@@ -40,8 +40,7 @@ namespace waybill::backends {
 ///
 /// Those functions get valid requests, limits above 0, and filters that match only what the command may change. Queries
 /// run within read(), findings_of() within guarded(). scan_events() advances its page with each event, so that repeated
-/// work visits none twice. times_of() gets the mode in which the store was opened. In the foreground, roll_up() is told
-/// whether it `audits`: whether it searches all events for those that the cursor has missed.
+/// work visits none twice. times_of() gets the mode in which the store was opened.
 template <class Store>
 class SqlRepository final : public IEventRepository, public detail::StoreServices {
   /// Is true for MySQL and PostgreSQL, whose stores alone have has_news().
@@ -247,7 +246,8 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     // Maintenance asks every table, and an existing one has no daily counts.
     if (is_throttled && !store_.guarded("rollup", [&] { return store_.table().traits().archive; })) return {};
     times_->before_rollup();
-    const RollupResult result = roll_up(store_, limit, maintenance_priority_, !rollup_has_more_);
+    const RollupAudit in_foreground = rollup_has_more_ ? RollupAudit::resume : RollupAudit::begin;
+    const RollupResult result = roll_up(store_, limit, is_throttled ? RollupAudit::when_due : in_foreground);
     rollup_has_more_ = result.more;
     if (is_throttled && !result.more) {
       const Timestamp time = now();

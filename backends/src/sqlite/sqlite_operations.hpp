@@ -2,8 +2,7 @@
 // The operations of the SQLite store. repository/sql_repository.hpp calls them and describes their contract.
 
 #include "common/requests.hpp"
-#include "core/internal/clock_watch.hpp"
-#include "core/internal/write_once_table.hpp"
+#include "features/retention/rollup.hpp"
 #include "sql/removal_scope.hpp"
 #include "sql/times/store_times.hpp"
 #include "sqlite/sqlite_store.hpp"
@@ -47,7 +46,7 @@ std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timest
 std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Timestamp before, std::size_t limit,
                          backends::Priority priority);
 std::size_t return_unused(Store& store, std::size_t pages);
-RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
+RollupResult roll_up(Store& store, std::size_t limit, backends::RollupAudit audit);
 /// Returns whether the file can give its free pages back to the disk. Call it within guarded().
 [[nodiscard]] bool can_shrink(Store& store);
 /// Gives some free pages back to the disk, at most `pages`, and returns how many.

@@ -15,7 +15,7 @@ SELECT COALESCE(MAX(version), 0) FROM waybill_schema
 INSERT IGNORE INTO waybill_schema (version, name) VALUES (?, ?)
 
 -- name: full_indexes
--- The rest of the seed's set (the tables have idx_create_time, for `rollup`).
+-- The rest of the seed's set (the tables have idx_create_time already).
 ALTER TABLE biz_outbox_event ADD KEY idx_status_lock_until (publish_status, lock_until);
 ALTER TABLE biz_outbox_event ADD KEY idx_event_type_create_time (event_type, create_time);
 ALTER TABLE biz_outbox_event ADD KEY idx_topic_create_time (topic, create_time);

@@ -1,55 +1,11 @@
 -- Daily counts.
 
--- name: changed_days
--- Days whose unfinished events are not as biz_event_stat has them, from the small indexes.
-SELECT DISTINCT day FROM (
-    SELECT {day} AS day, event_type, publish_status, count(*) AS n FROM biz_outbox_event INDEXED BY idx_outbox_new
-    WHERE publish_status = 0 AND deleted = 0 GROUP BY 1, 2, 3
-    UNION ALL
-    SELECT {day}, event_type, publish_status, count(*) FROM biz_outbox_event INDEXED BY idx_outbox_lease
-    WHERE publish_status = 1 AND deleted = 0 GROUP BY 1, 2, 3
-    UNION ALL
-    SELECT {day}, event_type, publish_status, count(*) FROM biz_outbox_event INDEXED BY idx_outbox_failed
-    WHERE publish_status = 3 AND deleted = 0 GROUP BY 1, 2, 3
-    UNION ALL
-    SELECT {stat_day}, event_type, publish_status, -event_count FROM biz_event_stat INDEXED BY idx_stat_status
-    WHERE publish_status IN (0, 1, 3))
-GROUP BY day, event_type, publish_status HAVING sum(n) <> 0
-
--- name: count_day
--- ?1 first, ?2 last moment: the day's events, archived or not. By the index, or among the ids ?3 to ?4.
-SELECT event_type, publish_status, count(*) FROM biz_outbox_event {index}
-WHERE {ids} AND create_time BETWEEN ?1 AND ?2 AND deleted = 0 GROUP BY 1, 2
-UNION ALL
-SELECT event_type, publish_status, count(*) FROM biz_outbox_event_archive INDEXED BY idx_archive_create_time
-WHERE create_time BETWEEN ?1 AND ?2 AND deleted = 0 GROUP BY 1, 2
-
 -- name: unfinished_ids
 SELECT id, 0 FROM biz_outbox_event INDEXED BY idx_outbox_new WHERE publish_status = 0 AND deleted = 0
 UNION ALL
 SELECT id, 1 FROM biz_outbox_event INDEXED BY idx_outbox_lease WHERE publish_status = 1 AND deleted = 0
 UNION ALL
 SELECT id, 3 FROM biz_outbox_event INDEXED BY idx_outbox_failed WHERE publish_status = 3 AND deleted = 0
-
--- name: counted_totals
--- By day, the events that were counted and are not purged.
-SELECT {stat_day}, sum(event_count - purged_count) FROM biz_event_stat GROUP BY stat_date
-
--- name: rows_up_to
--- ?1 id: the events up to it, archived or not. It is reckoned by subtraction, which reads the smallest indexes only;
--- deleted rows of the archive have none, and are among them.
-SELECT (SELECT count(*) FROM biz_outbox_event) - (SELECT count(*) FROM biz_outbox_event WHERE id > ?1)
-     - (SELECT count(*) FROM biz_outbox_event INDEXED BY idx_outbox_aside
-        WHERE (publish_status = 4 OR deleted <> 0) AND deleted <> 0 AND +id <= ?1)
-     + (SELECT count(*) FROM biz_outbox_event_archive) - (SELECT count(*) FROM biz_outbox_event_archive WHERE id > ?1)
-
--- name: all_days
--- As new_days for all events, and how many each day has.
-SELECT {day}, max(id), min(id), count(*) FROM {table} WHERE deleted = 0 GROUP BY 1
-
--- name: new_days
--- ?1: days of the events with a higher id, each with its highest id and its lowest.
-SELECT {day}, max(id), min(id) FROM {table} WHERE id > ?1 GROUP BY 1
 
 -- name: queue_day
 -- ?1 day.
@@ -81,7 +37,3 @@ FROM (SELECT last_publish_time, id FROM biz_outbox_event
       ORDER BY last_publish_time DESC, id DESC LIMIT 1)
 WHERE true
 ON CONFLICT (name) DO UPDATE SET value = max(value, excluded.value)
-
--- name: create_time_index
--- Events of a day; made by the first `rollup` of a small file, so that a store without one need not pay for it.
-CREATE INDEX IF NOT EXISTS idx_create_time ON biz_outbox_event (create_time)

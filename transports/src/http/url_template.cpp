@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "waybill/error.hpp"
 #include "core/internal/quoting.hpp"
+#include "waybill/error.hpp"
 
 namespace waybill::transports {
 namespace {

@@ -1,5 +1,5 @@
-// Brings the stored daily counts of events up to date (a "rollup") in background maintenance. The ids are divided into
-// blocks with saved counts, and only the blocks that may have changed are read again.
+// Brings the stored daily counts of events up to date (a "rollup"). The ids are divided into blocks with saved counts,
+// and only the blocks that may have changed are read again.
 //
 // The daily counts have a row for each day, event type and status. A block (count_blocks.hpp) has the same counts for
 // one range of ids, in the table and its archive together, and all blocks are saved in one metadata entry. Ranges are
@@ -51,7 +51,7 @@ bool has_recent_random_ids(const BlockRollupState& all, std::int64_t now) {
 /// are no option, because any program may write the table. So each step of build_plan() detects one kind of change from
 /// the table itself, and recounts only the blocks that the change can affect. The sums over all blocks are then
 /// compared with the stored daily counts. A change that no step detects is found by the audit, which reads all blocks
-/// once a day.
+/// once a day, or when the caller asks for it.
 class BlockRollup {
  public:
   BlockRollup(Table& table, Timestamp now, std::int64_t cursor)
@@ -59,22 +59,22 @@ class BlockRollup {
         statements_(table.upkeep()),
         now_micros_(now.time_since_epoch().count()),
         id_to_rank_mask_(table.traits().signed_ids || statements_.driver().id_before(-1, 0) ? 0 : INT64_MIN),
-        plan_{.cursor = cursor, .counted = {}, .left = {}, .queued = {}} {}
+        plan_{.cursor = cursor, .counted = {}, .queued = {}} {}
 
-  RollupPlan build_plan(std::size_t limit) && {
+  RollupPlan build_plan(std::size_t limit, RollupAudit audit) && {
     plan_.queued = days_of(statements_.named("queued_days"));
     read_daily_counts();
     const std::string noted = notes::kCountBlocks.with_name(note_name(table_, notes::kCountBlocks)).read(statements_);
     state_ = BlockRollupState::from_note(noted);
-    // If the daily counts are not as the last rollup by blocks left them, another kind of rollup has run. It may have
-    // taken a changed day from the queue, so the saved blocks can't be trusted and all rows are counted again.
+    // If the daily counts are not as the saved blocks left them, another program has written them. It may have taken a
+    // changed day from the queue, so the blocks can't be trusted and all rows are counted again.
     if (state_.blocks.size() == 1 || state_.daily_counts_hash != hash_of_counts(stored_counts_))
       state_ = {.audit_started_micros = now_micros_, .random_ids_until_micros = state_.random_ids_until_micros};
     recount_newest_blocks();
     recount_block(0);  // A second id generator may insert rows below all existing ids.
     recount_changed_unfinished();
     recount_queued_and_purged();
-    audit_all_blocks();
+    audit_all_blocks(audit);
     if (reached_end_) plan_daily_corrections(limit);
     plan_.more = plan_.more || !reached_end_ || state_.last_audited_rank != kLastRank;
     merge_blocks(state_.blocks);
@@ -224,9 +224,11 @@ class BlockRollup {
 
   /// Recounts all blocks, over several calls if they are large. Only this finds an event with an old id that was
   /// inserted and finished between two rollups.
-  void audit_all_blocks() {
+  void audit_all_blocks(RollupAudit audit) {
     const bool is_due = std::abs(now_micros_ - state_.audit_started_micros) >= kAuditIntervalMicros;
-    if (state_.last_audited_rank == kLastRank && (is_due || has_recent_random_ids(state_, now_micros_))) {
+    const bool may_begin = audit == RollupAudit::when_due && state_.last_audited_rank == kLastRank;
+    // An audit that is under way does not do for `begin`: the blocks that it has passed may have changed since.
+    if (audit == RollupAudit::begin || (may_begin && (is_due || has_recent_random_ids(state_, now_micros_)))) {
       state_.last_audited_rank = kFirstRank;
       if (is_due) state_.audit_started_micros = now_micros_;
     }
@@ -279,8 +281,8 @@ class BlockRollup {
 
 }  // namespace
 
-RollupPlan plan_rollup_by_blocks(Table& table, Timestamp now, std::int64_t cursor, std::size_t limit) {
-  return BlockRollup(table, now, cursor).build_plan(limit);
+RollupPlan plan_rollup(Table& table, Timestamp now, std::int64_t cursor, std::size_t limit, RollupAudit audit) {
+  return BlockRollup(table, now, cursor).build_plan(limit, audit);
 }
 
 std::int64_t rows_reread_per_rollup(std::string_view note, Timestamp now) {

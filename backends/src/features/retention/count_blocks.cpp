@@ -1,4 +1,4 @@
-// Saves and loads the state that the background rollup of daily counts keeps between two passes: the counts of events
+// Saves and loads the state that the rollup of daily counts keeps between two calls: the counts of events
 // for each block of consecutive ids. Neighbouring blocks are merged to keep that state small.
 
 #include "features/retention/count_blocks.hpp"

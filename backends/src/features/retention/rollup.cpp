@@ -14,17 +14,6 @@ DailyCount count_at(const Statement& row) {
   return {day_at(row), std::string(row.text(1)), static_cast<Status>(row.integer(2)), row.count(3)};
 }
 
-std::vector<StatChange> recount(Statements& statements, DaySearch& search, Day day) {
-  std::map<StatKey, Recount> all;
-  for (const Query rows(statements.named("stat_of_day").add(day_number(day))); rows->next();)
-    all[{std::string(rows->text(0)), static_cast<Status>(rows->integer(1))}] = {rows->count(2), rows->count(3)};
-  // What else than a status a foreign program may have written is not counted, as in stats().
-  for (const Query rows(search.counting(day)); rows->next();)
-    if (rows->count(1) < kAllStatuses.size())
-      all[{counted_type(statements, rows->text(0)), static_cast<Status>(rows->integer(1))}].found += rows->count(2);
-  return changes_of(all);
-}
-
 void add_purged(Statements& statements, Day day, const StatKey& key, std::uint64_t events) {
   statements.named("book_purged").add(day_number(day), key.first, key.second, events).add_now().run();
 }
@@ -87,44 +76,11 @@ std::set<Day> days_of(Statement& statement) {
   return {days.begin(), days.end()};
 }
 
-DayTotals counted_totals(Statements& statements) {
-  DayTotals totals;
-  for (const Query rows(statements.named("counted_totals")); rows->next();) totals[day_at(*rows)] = rows->integer(1);
-  return totals;
-}
-
-std::set<Day> undercounted_days(DayTotals present, const DayTotals& counted) {
-  // A total below 0 stands for events that were purged before they were counted.
-  for (const auto& [day, events] : counted) present[day] -= events;
-  std::set<Day> days;
-  for (const auto& [day, surplus] : present)
-    if (surplus > 0) days.insert(day);
-  return days;
-}
-
-RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor, std::set<Day> undercounted,
-                       std::size_t limit) {
-  RollupPlan plan;
-  plan.queued = days_of(statements.named("queued_days"));
-  plan.left = plan.queued;
-  plan.left.merge(undercounted);
-  plan.cursor = search.add_new_days(cursor, plan.left);
-  plan.left.merge(days_of(statements.named("changed_days")));
-  while (!plan.left.empty() && plan.counted.size() < limit) {
-    const Day day = *plan.left.begin();
-    plan.counted.emplace(day, recount(statements, search, day));
-    plan.left.erase(day);
-  }
-  return plan;
-}
-
 bool changes_nothing(const RollupPlan& plan, std::int64_t cursor) {
-  const auto is_queued = [&](Day day) { return plan.queued.count(day) != 0; };
   const bool none_written = std::all_of(plan.counted.begin(), plan.counted.end(), [&](const auto& counted) {
-    return counted.second.empty() && !is_queued(counted.first);
+    return counted.second.empty() && !plan.queued.contains(counted.first);
   });
-  return none_written && !plan.blocks && plan.cursor == cursor &&
-         std::all_of(plan.left.begin(), plan.left.end(), is_queued);
+  return none_written && !plan.blocks && plan.cursor == cursor;
 }
 
 RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
@@ -141,11 +97,9 @@ RollupResult write_rollup(Statements& statements, const RollupPlan& plan) {
     if (plan.queued.count(day) != 0) statements.named("unqueue_day").add(day_number(day)).run();
     if (std::any_of(changes.begin(), changes.end(), std::mem_fn(&StatChange::is_visible))) ++result.days;
   }
-  for (const Day day : plan.left)
-    if (plan.queued.count(day) == 0) statements.named("queue_day").add(day_number(day)).run();
   if (plan.blocks)
     statements.set_note(note_name(statements, statements.texts().scope, notes::kCountBlocks), *plan.blocks);
-  result.more = plan.more || !plan.left.empty();
+  result.more = plan.more;
   return result;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// The daily counts of an SQL store: which days are counted again, and what of them is written; events that leave stay
-// in them. The rule is told in daily_stats.hpp. All within a transaction.
+// Writes the daily counts of an SQL store, and keeps the events that leave in them. upkeep/block_rollup.hpp works out
+// what to write, and daily_stats.hpp tells the rule. All within a transaction.
 
 #include <chrono>
 #include <map>
@@ -44,36 +44,22 @@ struct Recount {
 [[nodiscard]] inline Day day_at(const Statement& row) { return Day{std::chrono::days{row.integer(0)}}; }
 [[nodiscard]] std::set<Day> days_of(Statement& statement);
 
-/// Numbers of events.
-using DayTotals = std::map<Day, std::int64_t>;
-/// How many events each day has in the store, if its counts are right.
-[[nodiscard]] DayTotals counted_totals(Statements& statements);
-/// The days that have more events than were counted. Fewer are no reason: a day's numbers outlive its events.
-[[nodiscard]] std::set<Day> undercounted_days(DayTotals present, const DayTotals& counted);
-
-/// How a dialect finds the events of days.
-class DaySearch {
- public:
-  virtual ~DaySearch() = default;
-  /// Adds the days of events with an id above `cursor`, archived or not; returns the next cursor.
-  virtual std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) = 0;
-  /// The statement `count_day` with its parameters.
-  virtual Statement& counting(Day day) = 0;
+/// An audit reads every row, and so finds the changes that leave no other trace. It may take several rollups.
+enum class RollupAudit {
+  when_due,  ///< Maintenance begins one each day.
+  begin,     ///< The caller wants counts that are exact now.
+  resume,    ///< That caller goes on after `more`. To begin another audit here would keep it from ever ending.
 };
 
 /// What a rollup has found out.
 struct RollupPlan {
   std::int64_t cursor{0};  ///< the next one
   std::map<Day, std::vector<StatChange>> counted;
-  std::set<Day> left;                   ///< to be counted by a later call
   std::set<Day> queued;                 ///< these are in the queue so far
-  bool more{false};                     ///< A later call has work that needs no queue.
+  bool more{false};                     ///< A later call has work left.
   std::optional<std::string> blocks{};  ///< The next text of notes::kCountBlocks, if that changes.
 };
 
-/// Reads only. The `undercounted` days, which an audit has found, are counted again as well.
-[[nodiscard]] RollupPlan plan_rollup(Statements& statements, DaySearch& search, std::int64_t cursor,
-                                     std::set<Day> undercounted, std::size_t limit);
 /// There is nothing to write.
 [[nodiscard]] bool changes_nothing(const RollupPlan& plan, std::int64_t cursor);
 /// The cursor is the caller's to keep.

@@ -6,6 +6,7 @@
 #include "common/requests.hpp"
 #include "core/internal/clock_watch.hpp"
 #include "core/internal/write_once_table.hpp"
+#include "features/retention/rollup.hpp"
 #include "sql/remote/remote_store.hpp"
 #include "sql/removal_scope.hpp"
 #include "waybill/glance.hpp"
@@ -45,7 +46,7 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
                          backends::Priority priority);
 /// The server reuses the space of deleted rows and never returns it to the file system.
 std::size_t return_unused(Store& store, std::size_t pages);
-RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits);
+RollupResult roll_up(Store& store, std::size_t limit, backends::RollupAudit audit);
 /// Locks out other rollups and purges until the transaction ends, and returns the rollup cursor.
 [[nodiscard]] std::int64_t lock_rollup_cursor(Statements& statements);
 

@@ -17,9 +17,9 @@ namespace waybill::cli {
 namespace {
 
 constexpr const char* kRollupExamples =
-    R"(Counts events by the day they were created (UTC), type and status, into the table biz_event_stat. Days in which
-nothing has changed are left alone, so you can run the command every few minutes. Archived and purged events stay in
-their day's counts. On SQLite the first rollup creates an index on the events' day of creation.
+    R"(Counts events by the day they were created (UTC), type and status, into the table biz_event_stat. Archived and
+purged events stay in their day's counts. The command reads every event, and writes only the days that have changed.
+A relay's maintenance keeps the same counts, and reads far less for it.
 
 Examples:
   waybill rollup --store sqlite:events.db
