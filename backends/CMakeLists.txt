@@ -7,7 +7,7 @@ waybill_sources(waybill_backends src/common HOT requests)
 waybill_sources(waybill_backends src/memory HOT memory_inbox memory_repository memory_write_once)
 waybill_sources(waybill_backends src/sql
   HOT consuming counters owed_events positions raw_value scheduled_changes statements
-  COLD option_rules queries referenced_rows removal_scope sql_template)
+  COLD deletion option_rules queries referenced_rows removal_scope sql_template)
 waybill_sources(waybill_backends src/sql/claim
   HOT claim_passes holding_events new_event_cursor refused_rows saved_cursor write_once_rows
   COLD repetitions)

@@ -3,7 +3,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
 waybill_sources(waybill_core src/base
-  HOT quoting silence_timer time
+  HOT quoting time
   COLD error memory_budget owner periodic_task shared_library text_file utf8_converter wording)
 waybill_sources(waybill_core src/base/url COLD database_url driver_options options redaction url)
 waybill_sources(waybill_core src/engine/event
@@ -21,7 +21,7 @@ waybill_sources(waybill_core src/engine/flow
   HOT destination_flow flow_control flow_limits gate rate_limit type_filter
   COLD delivery_policy outage_note outage_watch)
 waybill_sources(waybill_core src/engine/relay
-  HOT batch_sender deliver_batch in_flight lane pending_settlements relay window
+  HOT batch_sender deliver_batch in_flight lane pending_settlements relay silence_timer window
   COLD age_limit route_setup)
 waybill_sources(waybill_core src/engine/write_once
   HOT connection delivery_record late_cancels new_event_queue partition_holder shared write_once)

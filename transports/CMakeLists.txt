@@ -3,11 +3,10 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(transports)
 waybill_sources(waybill_transports src COLD builtin connectors)
-waybill_sources(waybill_transports src/common HOT event_line COLD store_origin)
+waybill_sources(waybill_transports src/common HOT event_line name_template COLD store_origin)
 waybill_sources(waybill_transports src/local HOT exec_transport handler_transport line_transport COLD handler_relay)
 waybill_sources(waybill_transports src/brokers
-  HOT binding broker_consumer broker_transport catalog message_mapping message_template name_template
-    partition_position
+  HOT binding broker_consumer broker_transport catalog message_mapping message_template partition_position
   COLD settings)
 waybill_sources(waybill_transports src/features/confined COLD allowed_destinations confined ip_address)
 waybill_sources(waybill_transports src/features/setup COLD durability survey)

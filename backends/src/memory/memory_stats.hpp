@@ -5,7 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 
 namespace waybill {
 

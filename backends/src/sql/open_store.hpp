@@ -10,6 +10,13 @@ namespace waybill::backends {
 /// StoreServices::work_in_background().
 enum class Priority { foreground, background };
 
+/// An audit reads every row, and so finds the changes that leave no other trace. It may take several rollups.
+enum class RollupAudit {
+  when_due,  ///< Maintenance begins one each day.
+  begin,     ///< The caller wants counts that are exact now.
+  resume,    ///< That caller goes on after `more`. To begin another audit here would keep it from ever ending.
+};
+
 /// Increments `depth` for its lifetime, so that a store can tell nested work from outermost work. Only outermost work
 /// may replace a broken connection, because outer work still refers to the old one.
 class NestingDepthGuard {

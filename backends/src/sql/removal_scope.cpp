@@ -5,7 +5,7 @@
 
 #include <cstdlib>
 
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/dialect.hpp"
 #include "sql/owed_events.hpp"
 #include "sql/referenced_rows.hpp"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "features/retention/rollup.hpp"
 #include "sql/counters.hpp"
+#include "sql/deletion.hpp"
 #include "sql/owed_events.hpp"
 #include "sqlite/sqlite_writer.hpp"
 #include "waybill/lifecycle.hpp"

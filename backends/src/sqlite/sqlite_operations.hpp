@@ -2,7 +2,7 @@
 // The operations of the SQLite store. repository/sql_repository.hpp calls them and describes their contract.
 
 #include "common/requests.hpp"
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/removal_scope.hpp"
 #include "sql/times/store_times.hpp"
 #include "sqlite/sqlite_store.hpp"

@@ -3,7 +3,7 @@
 #include <list>
 
 #include "common/requests.hpp"
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/event_row.hpp"
 #include "sql/glance_row.hpp"
 #include "sql/page_rows.hpp"

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "common/requests.hpp"
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/event_row.hpp"
 #include "sqlite/sqlite_types.hpp"
 #include "waybill_sql_sqlite.hpp"

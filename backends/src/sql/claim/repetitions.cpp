@@ -3,7 +3,7 @@
 
 #include "sql/claim/repetitions.hpp"
 
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/owed_events.hpp"
 #include "waybill/error.hpp"
 

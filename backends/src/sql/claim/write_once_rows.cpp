@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <numeric>
 
-#include "features/retention/rollup.hpp"
 #include "sql/claim/repetitions.hpp"
 #include "sql/counters.hpp"
+#include "sql/deletion.hpp"
 #include "sql/event_row.hpp"
 #include "sql/owed_events.hpp"
 #include "sql/positions.hpp"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/owed_events.hpp"
 #include "sql/remote/remote_operations.hpp"
 #include "waybill/lifecycle.hpp"

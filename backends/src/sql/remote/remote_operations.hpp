@@ -6,7 +6,7 @@
 #include "common/requests.hpp"
 #include "core/internal/clock_watch.hpp"
 #include "core/internal/write_once_table.hpp"
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/remote/remote_store.hpp"
 #include "sql/removal_scope.hpp"
 #include "waybill/glance.hpp"

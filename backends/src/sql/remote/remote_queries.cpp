@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/requests.hpp"
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/queries.hpp"
 #include "sql/remote/remote_conditions.hpp"
 #include "sql/remote/remote_operations.hpp"

@@ -7,7 +7,7 @@
 #include <limits>
 #include <thread>
 
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sql/owed_events.hpp"
 #include "sql/positions.hpp"
 #include "sql/referenced_rows.hpp"

@@ -10,7 +10,7 @@
 // "owed" while a subscription has yet to deliver it, and "unneeded" or "unowed" otherwise.
 
 #include "common/buffer_places.hpp"
-#include "features/retention/rollup.hpp"
+#include "sql/deletion.hpp"
 #include "sqlite/space/sqlite_drop_order.hpp"
 #include "sqlite/space/sqlite_room.hpp"
 
