@@ -28,7 +28,7 @@ struct WrongTimes {
 ///
 /// A device that starts with its clock in 1970 stamps its finished events with that time. Once the clock is set, they
 /// would all look decades old and be purged at once. So whenever the clock is behind a time that the store has already
-/// seen, its readings are recorded in a metadata entry. Before the next purge, the events that were finished in those
+/// seen, its readings are recorded in a note. Before the next purge, the events that were finished in those
 /// ranges get the current time.
 ///
 /// A correct clock costs one read, and a wrong one costs one write a day. Thread-confined; no transaction may be open.

@@ -1,5 +1,5 @@
 #pragma once
-// Note<T>, which reads and writes a metadata entry ("note", a named text in the table `waybill_note`), and the registry
+// Note<T>, which reads and writes a note (a named text in the table `waybill_note`), and the registry
 // of entries. One with a complex type is declared next to its parser, and has its name here only if others need that.
 //
 // Names and formats are stored, so they must never change. A name that ends with a blank is a prefix, and its comment

@@ -16,8 +16,8 @@
 
 namespace waybill {
 
-/// Keeps one relay's lease on its share of each route's partitions. The leases of all relays are in one metadata entry
-/// (note) of the store. It has no clock or thread. Thread-compatible, but any thread may call held() and own_in().
+/// Keeps one relay's lease on its share of each route's partitions. The leases of all relays are in one note
+/// of the store. It has no clock or thread. Thread-compatible, but any thread may call held() and own_in().
 ///
 /// A relay takes only partitions that their holder has given up or whose lease has run out. So no partition of a route
 /// has two holders, and a new relay waits until the others have renewed.
@@ -43,7 +43,7 @@ class PartitionLease {
   };
   /// Who holds a lease at the moment.
   struct Holders {
-    std::string note{};  ///< The text of the metadata entry that lists the leases.
+    std::string note{};  ///< The text of the note that lists the leases.
     bool owner{false};   ///< This relay has a lease.
     bool others{false};  ///< The entry lists another relay.
   };
@@ -81,7 +81,7 @@ class PartitionLease {
   [[nodiscard]] Partitions held(std::size_t route = 0) const noexcept {
     return {held_partitions_by_route_[route].load()};
   }
-  [[nodiscard]] const std::string& note_name() const noexcept { return lease_entry_name_; }
+  [[nodiscard]] const std::string& note_name() const noexcept { return lease_note_name_; }
   /// Returns the partitions that no other relay has taken from this one, even if the lease has run out.
   [[nodiscard]] Partitions own_in(std::string_view note, std::size_t route = 0) const;
   /// Returns whether the note has another relay's lease that has not run out.
@@ -93,7 +93,7 @@ class PartitionLease {
   /// Reads the leases, corrects them for a step of the clock, and stores them if that or `edit` has changed any.
   void edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit);
 
-  std::string lease_entry_name_;
+  std::string lease_note_name_;
   std::string owner_;
   Duration lease_duration_;
   std::function<Duration()> stopwatch_;

@@ -1,6 +1,6 @@
 #pragma once
 // Time series of each route's backlog, deliveries and latency. All relays add to them. They are kept in a fixed number
-// of the store's metadata entries (notes), so they never grow.
+// of the store's notes, so they never grow.
 
 #include <chrono>
 #include <cstddef>
@@ -34,7 +34,7 @@ struct RouteSample {
 };
 using RouteSamples = std::map<std::string, RouteSample>;  ///< The key is the route's pattern.
 
-/// The resolution of a time series: the length of one step, and the prefix of the metadata entries that hold it.
+/// The resolution of a time series: the length of one step, and the prefix of the notes that hold it.
 struct HistoryScale {
   std::string_view name;
   Duration step;

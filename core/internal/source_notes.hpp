@@ -1,5 +1,5 @@
 #pragma once
-// Reads and writes the metadata entries (notes) in which a store keeps each source's position and its lost messages.
+// Reads and writes the notes in which a store keeps each source's position and its lost messages.
 
 #include <cstdint>
 #include <optional>

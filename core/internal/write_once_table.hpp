@@ -25,7 +25,7 @@ struct ClaimRestriction {
   std::vector<std::int64_t> ids{};  ///< They ascend, and are no more than the request's limit.
   /// Unless it is empty, a listed row is taken only if this accepts it: its id may have gone to another event.
   std::function<bool(const Event&)> is_meant{};
-  /// If `note` is not empty, the claim first passes the text of that metadata entry to `allows`, and takes nothing if
+  /// If `note` is not empty, the claim first passes the text of that note to `allows`, and takes nothing if
   /// the result is false. The entry can't change until the claim has ended.
   std::string note{};
   std::function<bool(std::string_view)> allows{};

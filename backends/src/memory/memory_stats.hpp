@@ -2,17 +2,20 @@
 // The daily counts of an in-memory database.
 
 #include <map>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
-#include "sql/deletion.hpp"
+#include "waybill/daily_stats.hpp"
+#include "waybill/event.hpp"
 
 namespace waybill {
 
 /// The reference for what a rollup must come to: it counts every event each time.
 class MemoryStats {
  public:
-  using Counts = std::map<backends::StatKey, std::uint64_t>;
+  using Key = std::pair<std::string, Status>;
+  using Counts = std::map<Key, std::uint64_t>;
 
   void add_purged(const Event& event) { ++purged_[day_of(event.create_time)][key_of(event)]; }
 
@@ -48,7 +51,7 @@ class MemoryStats {
   }
 
  private:
-  [[nodiscard]] static backends::StatKey key_of(const Event& event) { return {event.event_type, event.publish_status}; }
+  [[nodiscard]] static Key key_of(const Event& event) { return {event.event_type, event.publish_status}; }
 
   std::map<Day, Counts> told_;
   std::map<Day, Counts> purged_;

@@ -9,7 +9,7 @@ namespace waybill::mysql {
 /// Lets one `init` at a time work on a Galera cluster, where GET_LOCK() holds only within one node. Two concurrent runs
 /// would undo each other's DDL, and would both copy the rows of a table without a status column. Thread-confined.
 ///
-/// The lease is a metadata entry. Of several transactions that write it at once, the cluster lets only one commit. The
+/// The lease is a note. Of several transactions that write it at once, the cluster lets only one commit. The
 /// holder keeps changing its value, so the others can tell without a common clock when the holder has died.
 class InitLease {
  public:

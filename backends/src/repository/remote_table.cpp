@@ -71,7 +71,7 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
  private:
   // Locks the entry's row in waybill_note until the transaction ends. Returns false if there is no such row or, without
   // `waits`, if another transaction holds it.
-  bool lock_metadata_entry(const std::string& name, bool waits) override {
+  bool lock_note(const std::string& name, bool waits) override {
     try {
       Statement& lock = rows().get(rows().text("adopted_lock_note"), nullptr,
                                    {{"unless_locked", waits ? "" : " SKIP LOCKED"}}, waits ? 1 : 0);

@@ -1,4 +1,4 @@
-// Reads and writes an SQL store's counters, such as the number of purged events, and its metadata entries, which the
+// Reads and writes an SQL store's counters, such as the number of purged events, and its notes, which the
 // code calls notes.
 
 #include "sql/counters.hpp"

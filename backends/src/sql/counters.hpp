@@ -1,5 +1,5 @@
 #pragma once
-// Reads and writes a store's counters (such as the number of purged events), and names its metadata entries, which the
+// Reads and writes a store's counters (such as the number of purged events), and names its notes, which the
 // code calls notes. Each event table has its own set of both, told apart by a suffix in their names.
 
 #include "sql/open_store.hpp"

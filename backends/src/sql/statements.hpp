@@ -2,7 +2,7 @@
 // Prepares and caches the SQL statements of one connection, for any database.
 //
 // Queries are looked up by name in sql/DIALECT/queries. Their placeholders in braces are filled in from a TableTexts,
-// so that one query serves several tables. A "note" is a metadata entry: a row of the table waybill_note.
+// so that one query serves several tables. A note is a row of the table waybill_note.
 
 #include <algorithm>
 #include <chrono>

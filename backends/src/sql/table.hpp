@@ -32,7 +32,7 @@ struct Batch {
 class Table {
  public:
   struct Traits {
-    std::string name;           ///< The name under which its metadata and attempts are kept; empty for the outbox.
+    std::string name;           ///< The name under which its notes and attempts are kept; empty for the outbox.
     bool archive;               ///< The table has an archive and daily counts.
     bool bounded;               ///< The store's size limits apply, and finished events may be purged to make room.
     bool has_external_writers;  ///< Other programs write to rows() with plain SQL.

@@ -11,7 +11,7 @@ namespace waybill::sqlite {
 /// Returns the options with the values of OptionRules::values_by().
 [[nodiscard]] SqliteOptions with_values(SqliteOptions options, const RuleValues& values);
 
-// The rule `recover` is needed exactly when the file can't be read, and a salvage may lose any metadata entry. So a
+// The rule `recover` is needed exactly when the file can't be read, and a salvage may lose any note. So a
 // store with that rule keeps a copy of its rules in the file `PATH-rules`. The entry in the store takes precedence.
 
 /// Returns no rules if there is no copy, or no store to which it could belong.

@@ -1,7 +1,7 @@
 // Implements sqlite::Store, an open SQLite file: how it is opened and recovered, how a transaction gets the write lock
 // without starving other programs, and how it gets room on a full disk.
 //
-// "Rules" are settings that are kept in the store itself, in a metadata entry (a "note"), and are merged with the
+// "Rules" are settings that are kept in the store itself, in a note, and are merged with the
 // options of each process. The "mark" is the file `PATH-mark`, which holds the highest event id so far and the shared
 // state of the write pacing. The "reserve" is disk space held in `PATH-reserve`, which a transaction with `draw` may
 // use. A damaged file is either "salvaged" (rebuilt in place) or "quarantined" (moved away, for a fresh store).

@@ -127,7 +127,7 @@ class Store final : public backends::OpenStore {
   SqliteOptions requested_options_;
   backends::FirstRules first_rules_;       ///< Only the first opening of an `init` has them.
   RuleValues rule_values_;                 ///< The option values after the rules were applied.
-  std::optional<std::string> rules_note_;  ///< The rules' metadata entry as reload_rules() last read it.
+  std::optional<std::string> rules_note_;  ///< The rules' note as reload_rules() last read it.
   SqliteOptions options_;
   bool is_clean_stop_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
   std::unique_ptr<Session> session_;

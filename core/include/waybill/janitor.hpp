@@ -1,5 +1,5 @@
 #pragma once
-// The retention cleaner ("janitor"), which archives and purges finished events while the store's writers and relays
+// The janitor, which archives and purges finished events while the store's writers and relays
 // keep running. See docs/operating/retention.md.
 
 #include <cstddef>
@@ -23,7 +23,7 @@ struct MaintenanceOptions {
 
 struct JanitorOptions {
   Retention retention{};
-  std::string owner{};                       ///< The owner must differ among a store's cleaners; see unique_owner().
+  std::string owner{};                       ///< The owner must differ among a store's janitors; see unique_owner().
   Duration every{std::chrono::minutes{10}};  ///< The caller intends to call pass() this often.
   /// Returns the retention under the store's rules, which are read before each step. No event is removed sooner than
   /// that or `retention` says. By default, an age in the rules holds where it is the longer one.
@@ -43,7 +43,7 @@ struct JanitorReport {
 /// It works in short steps with pauses between them, because one large transaction would lock out the store's writers.
 /// Removal can't be undone, so nothing is removed while the store's rules can't be read.
 ///
-/// If several processes run a cleaner with the same retention, they leave the work to the one that did it last, until
+/// If several processes run a janitor with the same retention, they leave the work to the one that did it last, until
 /// that one has been silent for two passes or has failed. That only saves effort, since two at once do no harm. A pass
 /// over an unchanged store seldom writes.
 class Janitor {
@@ -51,17 +51,17 @@ class Janitor {
   /// A Rest runs between two steps, and should sleep so long to let other writers in. Returning false ends the pass.
   using Rest = std::function<bool(Duration)>;
 
-  /// Nobody else may use the connection `store`, which must outlive the cleaner.
+  /// Nobody else may use the connection `store`, which must outlive the janitor.
   Janitor(IEventRepository& store, JanitorOptions options, Rest rest);
 
   /// Does the work that is due. A StorageError is not thrown but listed in the report.
   [[nodiscard]] JanitorReport pass();
-  /// Lets another cleaner take over at once. Throws StorageError.
+  /// Lets another janitor take over at once. Throws StorageError.
   void resign();
 
  private:
-  // One of several cleaners reserves the work by a lease, which is kept in a metadata entry.
-  // acquire_or_renew_lease() returns false if another cleaner has the lease.
+  // One of several janitors reserves the work by a lease, which is kept in a note.
+  // acquire_or_renew_lease() returns false if another janitor has the lease.
   [[nodiscard]] bool is_leased_by_other(const std::string& text);
   [[nodiscard]] bool acquire_or_renew_lease();
   /// Pauses between two steps and renews the lease. Returns false if the pass has to end.
@@ -74,8 +74,8 @@ class Janitor {
   IEventRepository& store_;
   JanitorOptions options_;
   Rest pause_between_steps_;
-  std::string lease_entry_name_;
-  std::string own_lease_text_{};  ///< The text that this cleaner last stored to say that the work is its own.
+  std::string lease_note_name_;
+  std::string own_lease_text_{};  ///< The text that this janitor last stored to say that the work is its own.
   bool is_pass_ended_{false};     ///< The running pass has been ended.
 };
 

@@ -16,7 +16,7 @@ namespace waybill {
 
 /// A relay sends the origin of its store in this HTTP header.
 inline constexpr std::string_view kOriginHeader = "Waybill-Origin";
-/// A store keeps its origin in the note (metadata entry) of this name.
+/// A store keeps its origin in the note of this name.
 inline constexpr std::string_view kOriginNote = "waybill.origin";
 
 /// Returns whether the name consists of 1 to 64 ASCII letters, digits and characters of `-._:/@`.

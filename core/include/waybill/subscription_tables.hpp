@@ -18,7 +18,7 @@
 
 namespace waybill {
 
-/// A store that has subscriptions keeps ISubscriptionTables::head() in the note (metadata entry) of this name.
+/// A store that has subscriptions keeps ISubscriptionTables::head() in the note of this name.
 inline constexpr std::string_view kSubscriptionsNote = "subscriptions";
 
 /// Returns whether the mark with these `takers` shows that the event was offered to the subscriptions. It does not if

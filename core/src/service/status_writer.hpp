@@ -1,5 +1,5 @@
 #pragma once
-// Publishes a running service's status in the store's metadata entries.
+// Publishes a running service's status in the store's notes.
 
 #include <cstdint>
 #include <functional>

@@ -35,7 +35,7 @@ constexpr Pacing kSubscriptionRefreshPacing{20, std::chrono::seconds{2}, std::ch
 constexpr Duration kPostponedRecheckInterval = std::chrono::milliseconds{250};
 constexpr Duration kMaxWaitForFreshCount = std::chrono::seconds{1};
 
-/// The metadata entry in which `serve` saves its last counts as JSON, so that the next process can answer at once.
+/// The note in which `serve` saves its last counts as JSON, so that the next process can answer at once.
 constexpr Note<Json> kFiguresNote{"figures", [](std::string_view text) { return Json::parse(text, nullptr, false); },
                                   [](const Json& note) { return note.dump(); }};
 

@@ -57,7 +57,7 @@ std::string rule_origin_text(const Rule& rule, const StoreRules& rules) {
 
 void print_rules(IEventRepository& store, const Session& session) {
   const StoreRules rules = notes::kRules.read(store);
-  // On MySQL, `init` records the time zone of Waybill's own tables in a metadata entry, apart from the rules. That zone
+  // On MySQL, `init` records the time zone of Waybill's own tables in a note, apart from the rules. That zone
   // is shown if the rule time_zone is not set.
   const Rule moved_zone{notes::kTimeZone.read(store), Rule::Origin::init};
   Table table{{{"RULE", 0}, {"VALUE", 0}, {"ORIGIN", 0}, {"MEANING", 0}}};

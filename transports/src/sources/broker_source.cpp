@@ -3,7 +3,7 @@
 //
 // SourceDescriptor (`descriptor_`) has what differs between brokers and logs. A "drain" is a run that ends when nothing
 // more comes. A "loss" stands for messages that can no longer be read, as after retention. The source's losses and its
-// "place", which is the consumer's checkpoint, are kept in metadata entries of the store.
+// "place", which is the consumer's checkpoint, are kept in notes of the store.
 
 #include <algorithm>
 #include <atomic>
@@ -231,7 +231,7 @@ class BrokerSource final : public IEventSource {
       access_metadata([&] { write_source_place(sink_.undecorated_store(), place_name_, place); });
   }
 
-  /// Reads or writes the source's metadata entries. If that is denied, the source continues without them, so that an
+  /// Reads or writes the source's notes. If that is denied, the source continues without them, so that an
   /// account which may only append events can still consume.
   void access_metadata(const std::function<void()>& call) {
     try {

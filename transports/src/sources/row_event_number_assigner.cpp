@@ -3,7 +3,7 @@
 // emptied, so two rows with the same key and different homes are different rows.
 //
 // A stored event records its home in its row header, after LogRow::kHome. Events of the store's first home need no such
-// header. A metadata entry holds `HOME ID`: that first home, and the highest event id at the time. Events up to that id
+// header. A note holds `HOME ID`: that first home, and the highest event id at the time. Events up to that id
 // have an unknown home, and are compared by their content only. Keys and chosen numbers each have their own entry,
 // because a store may hold events of either kind from before their homes were recorded.
 

@@ -47,7 +47,7 @@ class RowEventNumberAssigner {
   [[nodiscard]] std::vector<std::string> inbox_keys(const std::string& key, const std::string& home);
 
  private:
-  /// The first home of its kind that the store has had, which a metadata entry records. Events of that home need no
+  /// The first home of its kind that the store has had, which a note records. Events of that home need no
   /// header to name it, so a source with a single table adds none.
   struct FirstHome {
     std::string home;

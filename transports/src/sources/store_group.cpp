@@ -41,7 +41,7 @@ StoreGroup store_group(const brokers::Broker& broker, const Url& url, IEventRepo
   return {name, source_name(name == brokers::kSharedGroup ? url : brokers::with_default_group(broker, url, name))};
 }
 
-// The plain names, which are the origin and the source's name, belong to one reader, and a metadata entry says to
+// The plain names, which are the origin and the source's name, belong to one reader, and a note says to
 // which. As a rule that is the store itself. But up to 0.6.0 every inbox used them too, and nothing recorded which. So
 // where such a place exists, the first reader to come keeps it, and with it the messages that wait in its session.
 StoreReader store_reader(const Url& url, IEventRepository& store, const std::string& origin, const std::string& inbox) {

@@ -320,7 +320,7 @@ void RowCopies::remove_originals(std::span<const std::int64_t> ids) {
 //
 // In the SQL, which is mostly in copies.sql, waybill_status is the status of a copy: 0 (pending) and 3 (failed) are the
 // unfinished ones. The original row of such a copy may be gone, so no change of the mapping may lose its values. For
-// that, a metadata entry (a "note") records which column served each field at the last `init`.
+// that, a note records which column served each field at the last `init`.
 
 // Existing rows are copied before the trigger is created, so that they come first and no writer waits for them. The
 // trigger does not explain its errors here, since tools that run scripts would split its body at each semicolon.

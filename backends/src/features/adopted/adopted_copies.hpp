@@ -41,7 +41,7 @@ class RowCopies {
   void create_or_update(bool is_first, const LogSink& log);
   /// Returns the statements that do what create_or_update() does in a database without the table and the trigger.
   [[nodiscard]] std::vector<std::string> creation_script() const;
-  /// Return the name and the text of the metadata entry ("note") that records which copied column serves each field.
+  /// Return the name and the text of the note that records which copied column serves each field.
   /// The next `init` compares it with the mapping to find fields that have moved to another column.
   [[nodiscard]] std::string field_map_entry_name() const;
   [[nodiscard]] std::string field_map_entry_text() const;

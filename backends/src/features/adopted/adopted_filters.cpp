@@ -1,5 +1,5 @@
 // Decides which delivery table keeps the state of an existing table's rows when relays select those rows with different
-// SQL filters. The known filters of a table are kept in a metadata entry (a "note").
+// SQL filters. The known filters of a table are kept in a note.
 //
 // Filters that select different rows, such as one for each tenant, each need a delivery table of their own and a
 // "scope": the name under which pauses, partitions and subscriptions are kept. But a filter that was merely edited must
@@ -23,7 +23,7 @@ constexpr const char* kFieldSeparator = "{";
 struct KnownFilter {
   std::string requested_table;  ///< The delivery table that the model asked for.
   std::string delivery_table;
-  std::string metadata_scope;
+  std::string note_scope;
   std::string filter;
 };
 using KnownFilters = std::vector<KnownFilter>;
@@ -79,7 +79,7 @@ FilterStateLocation state_location_of_filter(Statements& statements, const Table
     return one.delivery_table == one.requested_table;
   });
   if (used == nullptr) return {model.delivery_table, model.table};
-  FilterStateLocation state{used->delivery_table, used->metadata_scope};
+  FilterStateLocation state{used->delivery_table, used->note_scope};
   const auto warn = [&](const KnownFilter& other, const char* advice) {
     state.findings = {{Finding::Level::warning, "filter",
                        "table '" + model.table +
@@ -87,7 +87,7 @@ FilterStateLocation state_location_of_filter(Statements& statements, const Table
                        advice}};
   };
   for (const KnownFilter& other : filters)
-    if (other.metadata_scope == used->metadata_scope && other.delivery_table != used->delivery_table)
+    if (other.note_scope == used->note_scope && other.delivery_table != used->delivery_table)
       warn(other,
            "let one of them deliver all it has, give it a new delivery_table, run `waybill init`, and add its "
            "subscriptions anew");
@@ -123,21 +123,21 @@ FilterStateLocation assign_state_to_filter(Statements& statements, const TableMo
   const auto is_served = [&] { return source_table_entry(statements.driver(), model.delivery_table).find(statements); };
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
-    state.metadata_scope = edited->metadata_scope;
+    state.note_scope = edited->note_scope;
     state.decision_message =
         "has rows in common with the filter " + edited->filter + ", so it keeps that filter's state";
   } else if (const KnownFilter* other = first_filter(filters, model, [](const KnownFilter&) { return true; })) {
     state.delivery_table =
         model.delivery_table.substr(0, 40) + "_" + short_hash_of(model.delivery_table + model.filter);
-    state.metadata_scope = fitted(model.table + "/" + state.delivery_table);
+    state.note_scope = fitted(model.table + "/" + state.delivery_table);
     state.decision_message = "has no row in common with the filter " + other->filter + ", so it gets " +
                              state.delivery_table + ", and pauses and subscriptions of its own";
   } else if (has_notes && !is_served() && first_integer(statements.named("adopted_is_served").add(model.table))) {
-    state.metadata_scope = fitted(model.table + "/" + state.delivery_table);
+    state.note_scope = fitted(model.table + "/" + state.delivery_table);
     state.decision_message = "gets pauses and subscriptions of its own";
   }
   state.note_to_write =
-      list_of({model.delivery_table, state.delivery_table, state.metadata_scope, model.filter}, kFieldSeparator) +
+      list_of({model.delivery_table, state.delivery_table, state.note_scope, model.filter}, kFieldSeparator) +
       kFilterSeparator + note;
   return state;
 }

@@ -15,7 +15,7 @@ namespace waybill::backends {
 /// Where the state for one filter is kept, and what `init` has to record and report about it.
 struct FilterStateLocation {
   std::string delivery_table;
-  std::string metadata_scope;       ///< The name under which notes, attempts, counters and subscriptions are kept.
+  std::string note_scope;           ///< The name under which notes, attempts, counters and subscriptions are kept.
   std::vector<Finding> findings{};  ///< Warnings that the state is shared with another filter.
   std::string note_name{};
   std::string note_to_write{};     ///< The value that `init` must write to that note, or empty.

@@ -1,5 +1,5 @@
 // Implements KeyReuseDetector, which keeps event numbers unique where they are made of an existing table's keys and the
-// database gives a deleted row's key to a new row. It records the ranges of reused keys in a metadata entry (a "note").
+// database gives a deleted row's key to a new row. It records the ranges of reused keys in a note.
 //
 // A database reuses a key only when all rows with higher keys are gone. So another note remembers the key and a
 // fingerprint of the highest row that was "registered", that is, entered in Waybill's delivery table. If that row is

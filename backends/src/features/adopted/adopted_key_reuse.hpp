@@ -11,7 +11,7 @@ namespace waybill::backends {
 /// number.
 ///
 /// A database reuses a key only when all rows with higher keys are gone: after a TRUNCATE, a restore, or in SQLite
-/// after a DELETE of the newest row. So one metadata entry remembers the highest registered row. If that row has
+/// after a DELETE of the newest row. So one note remembers the highest registered row. If that row has
 /// changed and an unknown row has a key that was used before, the used keys from there on get a new generation, and
 /// their numbers read `TABLE:KEY@GENERATION`.
 ///

@@ -3,7 +3,7 @@
 //
 // The delivery table holds the leases and retries of the table's rows. Copies are needed if the table has no status
 // column (adopted_copies.hpp). A "layout" is a built-in mapping for the outbox of another product, which may have
-// several. Metadata entries ("notes") record which table each delivery table serves, so that no two tables share one.
+// several. Notes record which table each delivery table serves, so that no two tables share one.
 
 #include "core/internal/notes.hpp"
 #include "features/adopted/adopted_delivery_key.hpp"
@@ -165,7 +165,7 @@ struct DeliveryTablesPlan {
   [[nodiscard]] const TimeColumnSql& times() const { return table ? table->times() : *times_of_original; }
 
   [[nodiscard]] std::string rules_note_name(const Driver& driver) const {
-    return driver.kept_name(std::string(notes::kRules) + " of " + filter_location.metadata_scope);
+    return driver.kept_name(std::string(notes::kRules) + " of " + filter_location.note_scope);
   }
 
   /// Returns a FROM clause for the rows that may be dead already, or nothing if the table has no such status.
@@ -178,7 +178,7 @@ struct DeliveryTablesPlan {
   /// record those or a delivery table that shares its rules. Call it before the delivery table is created.
   [[nodiscard]] bool is_without_history(Statements& statements) const {
     if (has_table(statements, model.delivery_table)) return false;
-    if (filter_location.metadata_scope == model.table && has_table(statements, "waybill_note") &&
+    if (filter_location.note_scope == model.table && has_table(statements, "waybill_note") &&
         first_integer(statements.named("adopted_is_served").add(model.table)))
       return false;
     const std::string failed = failed_rows();
@@ -207,7 +207,7 @@ InitializedTable read_initialized_table(Statements& statements, const TableModel
     AdoptedTable table = make_adopted_table(statements, model, std::move(facts));
     require_own_delivery_table(model, recorded_source_table(statements, model));
     for (Finding& finding : delivery_key_findings(statements, table)) filter.findings.push_back(std::move(finding));
-    return {std::move(table), std::move(filter.metadata_scope), std::move(filter.findings), nullptr};
+    return {std::move(table), std::move(filter.note_scope), std::move(filter.findings), nullptr};
   }
   auto copies = std::make_unique<RowCopies>(statements, model, facts);
   require_own_delivery_table(model, recorded_source_table(statements, model));
@@ -215,7 +215,7 @@ InitializedTable read_initialized_table(Statements& statements, const TableModel
   facts = copies->copies_facts();
   if (facts.columns.empty()) throw_missing_side_table(model, copies->table());
   AdoptedTable table = make_adopted_table(statements, copies->model(), std::move(facts), copies->key());
-  return {std::move(table), std::move(filter.metadata_scope), std::move(filter.findings), std::move(copies)};
+  return {std::move(table), std::move(filter.note_scope), std::move(filter.findings), std::move(copies)};
 }
 
 std::pair<TableModel, TableFacts> resolve_model_and_table(Statements& statements, const TableModel& model) {
@@ -276,7 +276,7 @@ std::string create_delivery_tables(Statements& statements, const std::optional<T
       const DeliveryTablesPlan plan(statements, given);
       const auto served = recorded_source_table(statements, plan.model);
       if (served) require_own_delivery_table(plan.model, served);
-      if (!served) plan.times().require_zone(statements, plan.filter_location.metadata_scope);
+      if (!served) plan.times().require_zone(statements, plan.filter_location.note_scope);
       create_functions();
       if (!served && plan.table) require_order_of_waiting_rows(statements, *plan.table);
       rules_note = plan.rules_note_name(statements.driver());
@@ -350,7 +350,7 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
   const DeliveryTablesPlan plan(statements, *chosen);
   // The first relay asks for the zone. But it knows a script's work by the first rules, which such a table won't get.
   if (!has_table(statements, plan.model.delivery_table) && !plan.is_without_history(statements))
-    plan.times().require_zone(statements, plan.filter_location.metadata_scope);
+    plan.times().require_zone(statements, plan.filter_location.note_scope);
   first_notes += first_note_sql(*driver.dialect, plan.rules_note_name(driver), first_rules.of_users_table,
                                 source_table_entry(driver, plan.model.delivery_table).name, {plan.failed_rows()});
   if (!first_rules.of_users_table_with_failures.empty() && !plan.failed_rows().empty())

@@ -68,7 +68,7 @@ constexpr std::size_t kMaxRowsPerCleanup = 5000;
 }  // namespace
 
 AdoptedStore::AdoptedStore(const Driver& driver, InitializedTable served, OpenOptions setting)
-    : Table({.name = served.metadata_scope,
+    : Table({.name = served.note_scope,
              .archive = served.table.has_archive(),
              .bounded = setting.has_size_limits && served.table.has_archive(),  // other tables are the user's
              .has_external_writers = false,
@@ -82,7 +82,7 @@ AdoptedStore::AdoptedStore(const Driver& driver, InitializedTable served, OpenOp
       full_scan_pacer_(kFullScanPacing, stopwatch_of(setting.clock)),
       replaced_row_check_pacer_(kReplacedRowCheckPacing, stopwatch_of(setting.clock)),
       rows_(driver, table_.delivery_table_texts()),
-      upkeep_(driver, table_.upkeep_texts(served.metadata_scope)) {
+      upkeep_(driver, table_.upkeep_texts(served.note_scope)) {
   if (!setting.writable) return;
   // The UPDATE is prepared here, so that a column that can't be written is reported when the store is opened.
   (void)rows_.get_list(query_text("adopted_show"), 1);
@@ -471,8 +471,7 @@ bool AdoptedStore::discover_new_rows(bool waits) {
 // rows), where KeyReuseDetector tracks the keys, or where rows are copied (each must be copied once).
 bool AdoptedStore::lock_registration(bool waits) {
   if (table_.key_is_id() && !table_.is_numbered_by_key() && !copies_) return true;
-  was_registration_locked_ =
-      !lock_metadata_entry(source_table_entry(rows_.driver(), table_.model().delivery_table).name, waits);
+  was_registration_locked_ = !lock_note(source_table_entry(rows_.driver(), table_.model().delivery_table).name, waits);
   return !was_registration_locked_;
 }
 
@@ -585,7 +584,7 @@ void AdoptedStore::delete_obsolete_deliveries() {
   if (!table_.model().status.in_progress.empty())
     lock_and_delete_deliveries([&] { return integers(named_statement("adopted_given_back")); });
   // While the subscriptions' note is locked, no replay can queue an event that is about to be forgotten.
-  if (!is_needed || (!search().empty() && lock_metadata_entry(note_name(*this, kSubscriptionsNote), false)))
+  if (!is_needed || (!search().empty() && lock_note(note_name(*this, kSubscriptionsNote), false)))
     lock_and_delete_deliveries(search);
 }
 

@@ -15,7 +15,7 @@ namespace waybill::backends {
 /// An adopted table with what `init` has set up for it.
 struct InitializedTable {
   AdoptedTable table;
-  std::string metadata_scope;         ///< FilterStateLocation::metadata_scope
+  std::string note_scope;             ///< FilterStateLocation::note_scope
   std::vector<Finding> findings;      ///< About the filter, and the key in the delivery table.
   std::unique_ptr<RowCopies> copies;  ///< If it is there, `table` is the table of copies.
 };
@@ -109,9 +109,9 @@ class AdoptedStore : public Table {
   /// Runs the INSERT of the event. Returns false if its event number exists already.
   virtual bool insert(Statement& row, const NewEvent& event) = 0;
 
-  /// Locks an existing metadata entry until the transaction ends. Returns false if another transaction holds it. A
+  /// Locks an existing note until the transaction ends. Returns false if another transaction holds it. A
   /// database that has one writer at a time has nothing to do.
-  [[nodiscard]] virtual bool lock_metadata_entry(const std::string& /*name*/, bool /*waits*/) { return true; }
+  [[nodiscard]] virtual bool lock_note(const std::string& /*name*/, bool /*waits*/) { return true; }
   /// Returns whether an UPDATE has failed because a constraint or a trigger refused a row.
   [[nodiscard]] virtual bool is_refusal(const StorageError& error) const { return error.code() == ErrorCode::invalid; }
   /// Returns false if a refusal has rolled back the whole transaction, and not only its statement.

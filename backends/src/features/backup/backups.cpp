@@ -109,7 +109,7 @@ std::pair<std::string_view, std::string_view> split_time_and_text(std::string_vi
   return {note.substr(0, end), end == std::string_view::npos ? note : note.substr(end + 2)};
 }
 
-std::optional<std::string> recent_metadata_entry(Statements& statements, std::string_view name, Timestamp now) {
+std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now) {
   try {
     std::string note = statements.note(name).value_or("");
     const std::optional<Timestamp> time = parse_time(split_time_and_text(note).first);
@@ -122,7 +122,7 @@ std::optional<std::string> recent_metadata_entry(Statements& statements, std::st
 
 // The finding is not a warning: the restore was intended, and nothing could be done to clear it.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings) {
-  if (const auto note = recent_metadata_entry(statements, notes::kRestored, now))
+  if (const auto note = recent_note(statements, notes::kRestored, now))
     findings.push_back({Finding::Level::ok, "restored", *note, {}});
 }
 

@@ -52,9 +52,8 @@ std::string record_restore(Statements& statements, Timestamp now, const std::str
                            const std::string& more = {});
 /// Splits a note of the form `TIME: TEXT`. One without that separator is returned as both parts.
 [[nodiscard]] std::pair<std::string_view, std::string_view> split_time_and_text(std::string_view note);
-/// Returns the metadata entry `name`, of the form `TIME: TEXT`, if its time is within the last 30 days.
-[[nodiscard]] std::optional<std::string> recent_metadata_entry(Statements& statements, std::string_view name,
-                                                               Timestamp now);
+/// Returns the note `name`, of the form `TIME: TEXT`, if its time is within the last 30 days.
+[[nodiscard]] std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now);
 /// Adds a finding if the store was restored within the last 30 days.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings);
 

@@ -1,6 +1,6 @@
 // Backs up and restores a SQLite store, with SQLite's online backup interface.
 //
-// A backup carries the metadata entry notes::kBackup with the time at which it was taken. The entry is removed when the
+// A backup carries notes::kBackup with the time at which it was taken. The note is removed when the
 // file is first opened for writing, which also covers a backup that was put in place by hand. The "mark" is the file
 // `PATH-mark` beside the store, which holds the highest event id that the store has had. A "draft" is the temporary
 // file that is written first, and gets its final name from commit().

@@ -1,6 +1,6 @@
 #pragma once
-// Recognises a backup that was put in the store's place, by `waybill restore` or by hand. A backup carries a metadata
-// entry with its time, which is removed when the file is first opened for writing.
+// Recognises a backup that was put in the store's place, by `waybill restore` or by hand. A backup carries a note
+// with its time, which is removed when the file is first opened for writing.
 
 #include "sqlite/sqlite_store.hpp"
 

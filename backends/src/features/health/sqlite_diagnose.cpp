@@ -180,7 +180,7 @@ std::vector<Finding> findings_of(Store& store) {
       size_finding(rows, store.connection().wal_bytes())};
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
   add_restore_finding(rows, now, findings);
-  if (const auto salvaged = recent_metadata_entry(rows, notes::kSalvaged, now))
+  if (const auto salvaged = recent_note(rows, notes::kSalvaged, now))
     findings.push_back({Level::warning, "salvage", *salvaged,
                         "put again what producers still have of that time, and have the storage checked"});
   const std::optional<std::string> quarantined = notes::kQuarantined.find(store);

@@ -2,7 +2,7 @@
 // and only the blocks that may have changed are read again.
 //
 // The daily counts have a row for each day, event type and status. A block (count_blocks.hpp) has the same counts for
-// one range of ids, in the table and its archive together, and all blocks are saved in one metadata entry. Ranges are
+// one range of ids, in the table and its archive together, and all blocks are saved in one note. Ranges are
 // given in "ranks": ids converted so that they sort as signed numbers, even if the table's ids are unsigned.
 
 #include "features/retention/block_rollup.hpp"
@@ -182,9 +182,9 @@ class BlockRollup {
   void recount_newest_blocks() {
     const std::size_t end = state_.blocks.size() - 1;
     const std::int64_t added = recount_block(end);
-    // Find how far back a late commit is plausible: as many rows as were just added, and at least kMinRowsForMetadata.
+    // Find how far back a late commit is plausible: as many rows as were just added, and at least kMinRowsForNote.
     std::int64_t behind = 0;
-    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata);
+    for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForNote);
          behind += state_.blocks[at].row_count)
       first_recent_rank_ = state_.blocks[at].last_rank;
     // Go back until a long enough run of blocks has kept its size.

@@ -11,7 +11,7 @@ namespace waybill::backends {
 /// a concurrent purge or rollup, so run it in one snapshot, or hold the lock that keeps them out.
 [[nodiscard]] RollupPlan plan_rollup(Table& table, Timestamp now, std::int64_t cursor, std::size_t limit,
                                      RollupAudit audit);
-/// Returns how many rows the next rollup will read even if nothing changes. `note` is the metadata entry that the last
+/// Returns how many rows the next rollup will read even if nothing changes. `note` is the text that the last
 /// rollup saved.
 [[nodiscard]] std::int64_t rows_reread_per_rollup(std::string_view note, Timestamp now);
 

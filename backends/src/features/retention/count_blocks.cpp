@@ -61,7 +61,7 @@ bool DailyCountKey::is_finished() const { return is_final(static_cast<Status>(st
 BlockRollupState BlockRollupState::from_note(std::string_view note) {
   const std::string_view text = note.substr(0, note.size() - std::min(note.size(), kChecksumDigits));
   if (note.substr(text.size()) != checksum_of_blocks(text)) return {};
-  MetadataReader words(text);
+  NoteReader words(text);
   BlockRollupState all{
       static_cast<std::uint64_t>(words.number()), words.number(), words.number(), words.number(), {}, {}};
   while (words.has_more()) {
@@ -94,7 +94,7 @@ std::string BlockRollupState::to_note() const {
       put({count, purged_by_day.contains(key.day) ? purged_by_day.at(key.day) : 0});
     }
   }
-  return rows < kMinRowsForMetadata ? "" : note + checksum_of_blocks(note);
+  return rows < kMinRowsForNote ? "" : note + checksum_of_blocks(note);
 }
 
 void merge_blocks(std::vector<CountBlock>& blocks) {

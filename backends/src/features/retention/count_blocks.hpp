@@ -1,5 +1,5 @@
 #pragma once
-// The state that the rollup (block_rollup.hpp) saves in a metadata entry between two calls: the counts of
+// The state that the rollup (block_rollup.hpp) saves in a note between two calls: the counts of
 // the events in a table and its archive, for each block of consecutive ids.
 
 #include <cstdint>
@@ -37,7 +37,7 @@ struct CountBlock {
   bool is_recounted{false};  ///< The running rollup has already recounted this block. It is not saved.
 };
 
-/// The whole metadata entry. Its blocks are in the order of their ids, and together cover every possible id.
+/// The whole note. Its blocks are in the order of their ids, and together cover every possible id.
 struct BlockRollupState {
   std::uint64_t daily_counts_hash{0};       ///< A hash of the daily counts as the last rollup left them.
   std::int64_t audit_started_micros{0};     ///< When the last daily audit began. All times here are in microseconds.

@@ -1,5 +1,5 @@
 #pragma once
-// Writes and reads the metadata entries in which maintenance keeps its state between passes. An entry is a sequence of
+// Writes and reads the notes in which maintenance keeps its state between passes. A note is a sequence of
 // words, each followed by a space. A word is a decimal number, or a byte string in hexadecimal.
 
 #include <charconv>
@@ -11,8 +11,8 @@ namespace waybill::backends {
 
 /// The number of rows that maintenance reads with one statement.
 inline constexpr std::int64_t kMaintenancePageRows = 1000;
-/// A table with fewer rows is read whole in each pass, which is cheaper than keeping a metadata entry about it.
-inline constexpr std::int64_t kMinRowsForMetadata = 5000;
+/// A table with fewer rows is read whole in each pass, which is cheaper than keeping a note about it.
+inline constexpr std::int64_t kMinRowsForNote = 5000;
 
 inline void append_number_word(std::string& note, std::int64_t number) {
   note.append(std::to_string(number)).push_back(' ');
@@ -26,9 +26,9 @@ inline void append_hex_word(std::string& note, std::string_view bytes) {
 
 /// Reads the words of an entry in order. The entry's text must outlive the reader. After a malformed word, has_more()
 /// and is_valid() return false, so a caller can read a whole record and check once.
-class MetadataReader {
+class NoteReader {
  public:
-  explicit MetadataReader(std::string_view note) : rest_(note) {}
+  explicit NoteReader(std::string_view note) : rest_(note) {}
 
   [[nodiscard]] bool has_more() const { return is_valid_ && !rest_.empty(); }
   [[nodiscard]] bool is_valid() const { return is_valid_; }

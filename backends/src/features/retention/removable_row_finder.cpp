@@ -2,7 +2,7 @@
 // here). It walks the table by primary key, and remembers the oldest finish time in each range of keys so that it can
 // skip ranges with nothing due.
 //
-// The ranges are saved in a metadata entry between two walks. A "page" is the rows that one statement reads. A "window"
+// The ranges are saved in a note between two walks. A "page" is the rows that one statement reads. A "window"
 // is a run of consecutive pages, whose due keys are collected and then removed in batches. A due row may still not be
 // removable, because a subscription needs it or it is locked. A RemovalScope says where to look: `{}` is everywhere,
 // `{keys, false}` is only that range of the table, and `{std::nullopt}` is only what a purge deletes besides, such as
@@ -205,7 +205,7 @@ void RemovableRowFinder::begin_walk(Removal removal, Timestamp before) {
 void RemovableRowFinder::load_ranges() {
   saved_text_ = (notes::kDueRanges + operation_name()).read(repository_);
   ranges_.clear();
-  for (MetadataReader words(saved_text_); words.has_more();) {
+  for (NoteReader words(saved_text_); words.has_more();) {
     FinishTimeRange range{KeyBound(key_column_count_)};
     bool has_null = false;
     for (KeyValue& value : range.last_key) {
@@ -235,7 +235,7 @@ void RemovableRowFinder::save_ranges() {
     append_number_word(text, range.row_count);
     append_number_word(text, range.oldest_finish_time.time_since_epoch().count());
   }
-  if (rows < kMinRowsForMetadata) text.clear();
+  if (rows < kMinRowsForNote) text.clear();
   if (text != saved_text_)
     tolerating({ErrorCode::full, ErrorCode::denied},
                [&] { (notes::kDueRanges + operation_name()).write(repository_, text); });
@@ -322,7 +322,7 @@ void RemovableRowFinder::postpone_window(std::size_t rows) {
   ranges_[window_begin_].row_count += static_cast<std::int64_t>(rows);
 }
 
-// Keeps the metadata entry small by merging neighbouring ranges that the walk has visited. It picks the pair with the
+// Keeps the note small by merging neighbouring ranges that the walk has visited. It picks the pair with the
 // fewest rows in relation to the time until it is due, so only ranges that are read late become large. A large range is
 // split again when it is read.
 void RemovableRowFinder::merge_visited_ranges() {

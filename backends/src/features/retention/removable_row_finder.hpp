@@ -17,7 +17,7 @@ namespace waybill::backends {
 /// No index has the time at which an event finished, because every delivery would pay for keeping it up. A single
 /// cursor over the ids would not do either: events finish out of order, and an existing table may have random keys.
 ///
-/// So a metadata entry divides the table's keys into ranges, and records for each range the earliest time at which one
+/// So a note divides the table's keys into ranges, and records for each range the earliest time at which one
 /// of its rows can have finished. That is the oldest finish time that was seen there, or else the time at which the
 /// range was read: a row that any program inserts or finishes there afterwards is younger. A range is read again only
 /// when that time is due. The entry only says where to look. The statement that removes a row tests all of its
@@ -85,7 +85,7 @@ class RemovableRowFinder {
   std::array<RereadThrottle, 2> throttles_{};
   /// The rows that this walk has read again without finding them due, less an allowance for each row that was due.
   std::int64_t reread_rows_{0};
-  std::string saved_text_{};  ///< The metadata entry as it was last read or written.
+  std::string saved_text_{};  ///< The note as it was last read or written.
   std::vector<FinishTimeRange> ranges_{};
   std::size_t next_range_index_{0};  ///< The ranges before this one have been passed.
 

@@ -277,7 +277,7 @@ class TableRebuilder {
   }
 
   // Records the holes of the tables whose losses are not known exactly, and restores sqlite_sequence. The outbox's
-  // sequence is raised above every id that is known to have existed, because receivers and metadata entries may
+  // sequence is raised above every id that is known to have existed, because receivers and notes may
   // remember the ids of lost events. Ids between the old sequence and `marked_id` belong to commits that are lost
   // altogether.
   void prevent_id_reuse(std::int64_t marked_id) {

@@ -2,7 +2,7 @@
 // record that an event was checked against the subscriptions' filters, and a "walk" is a scan of ids in one direction.
 //
 // A delivery of an event to a subscription is first "queued". It becomes "held", a row of another table, if it fails or
-// has to wait. The "head" is a metadata entry that is not empty while the event table has subscriptions, and its row
+// has to wait. The "head" is a note that is not empty while the event table has subscriptions, and its row
 // serves as their lock. The statements are in subscriptions.sql, and waybill/subscription_tables.hpp documents the
 // methods. Some of those handle many subscriptions in one statement to save round trips. On SQLite they fall back to
 // the base class, which makes one call for each.

@@ -4,7 +4,7 @@
 //
 // The store's RefusedRowState connects this class with the claims: `skipped_ids` are the rows that they must skip, and
 // `last_claim_written_ids` are the rows that the last claim tried to update. One refused row is also recorded in a
-// metadata entry, so that `doctor` can report it from another process. An "adopted" table is an application's existing
+// note, so that `doctor` can report it from another process. An "adopted" table is an application's existing
 // table, which deals with most refusals itself (adopted_show.cpp).
 
 #include "sql/claim/refused_rows.hpp"
@@ -33,7 +33,7 @@ std::optional<Event> read_event_by_id(OpenStore& store, std::int64_t id) {
                     [&] { return first_event(store.rows().named_list("read_unclaimed", 1).add_list(std::array{id})); });
 }
 
-/// Returns the row's id, status and version, which precede the database's reason in the metadata entry.
+/// Returns the row's id, status and version, which precede the database's reason in the note.
 std::string row_state_prefix(const Event& row) {
   return std::to_string(row.id) + " " + std::string(to_string(row.publish_status)) + " " + std::to_string(row.version) +
          ": ";
@@ -230,7 +230,7 @@ void RefusedRowHandler::release_for_retry() {
   const SteadyTime now = std::chrono::steady_clock::now();
   if (now < next_retry_at_) return;
   next_retry_at_ = now + kRefusedRowRetryInterval;
-  if (id_in_metadata_entry_ && retrying_ids_.contains(*id_in_metadata_entry_)) id_in_metadata_entry_.reset();
+  if (id_in_note_ && retrying_ids_.contains(*id_in_note_)) id_in_note_.reset();
   retrying_ids_.clear();
   for (; !retry_queue_.empty() && retrying_ids_.size() < next_retry_size_; retry_queue_.pop_front()) {
     store_.refused_row_state().skipped_ids.erase(retry_queue_.front());
@@ -257,14 +257,14 @@ void RefusedRowHandler::report_refusal(std::int64_t id, const std::string& why) 
     log_again_at_ = now + kLogAgainAfter;
   }
   const bool logs = log_ && logged_ids_.size() < kMaxLoggedRefusedRows && logged_ids_.insert(id).second;
-  if (!logs && id_in_metadata_entry_ && id_in_metadata_entry_ != id) return;
+  if (!logs && id_in_note_ && id_in_note_ != id) return;
   const std::optional<Event> row = read_event_by_id(store_, id);
   if (!row) return;
   if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kRefusalAdvice);
-  if (id_in_metadata_entry_ && id_in_metadata_entry_ != id) return;
+  if (id_in_note_ && id_in_note_ != id) return;
   const std::string note = row_state_prefix(*row) + clip_reason(why);
   if (notes::kRefusedRow.find(store_) != note) notes::kRefusedRow.write(store_, note);
-  id_in_metadata_entry_ = id;
+  id_in_note_ = id;
 }
 
 std::vector<Finding> RefusedRowHandler::findings() {

@@ -78,8 +78,8 @@ class RefusedRowHandler {
   std::set<std::int64_t> retrying_ids_;   ///< The rows that are being tried again.
   std::size_t next_retry_size_{1};        ///< How many rows are tried next: twice as many while none is refused.
   SteadyTime next_retry_at_{};
-  /// The refused row that is recorded in the metadata entry for findings().
-  std::optional<std::int64_t> id_in_metadata_entry_;
+  /// The refused row that is recorded in the note for findings().
+  std::optional<std::int64_t> id_in_note_;
   std::set<std::int64_t> logged_ids_;
   SteadyTime log_again_at_{};
 };

@@ -1,4 +1,4 @@
-// Saves the cursor of ordered claims in a metadata entry and restores it, so that a restarted relay need not scan past
+// Saves the cursor of ordered claims in a note and restores it, so that a restarted relay need not scan past
 // all blocked events again.
 
 #include "sql/claim/saved_cursor.hpp"

@@ -8,7 +8,7 @@
 
 namespace waybill::backends {
 
-/// Keeps the cursor in a metadata entry, one for each combination of routes and `dead-head` rule. The entry is only a
+/// Keeps the cursor in a note, one for each combination of routes and `dead-head` rule. The note is only a
 /// hint: the cursor's sweep over earlier ids (see NewEventCursor) still finds the events before it.
 class SavedCursor {
  public:

@@ -11,7 +11,7 @@
 
 namespace waybill::backends {
 
-/// Returns false if the request's ClaimRestriction names a metadata entry whose value forbids the claim. Call it in the
+/// Returns false if the request's ClaimRestriction names a note whose value forbids the claim. Call it in the
 /// claim's transaction.
 [[nodiscard]] bool is_claim_allowed(Statements& statements, const ClaimRequest& request);
 

@@ -2,7 +2,7 @@
 // repairs Waybill's own tables, but does not alter the application's.
 //
 // The evidence is the table's own definition, above all the defaults of its time columns. A schema tool may change
-// those later, so `init` also records the answer in metadata entries ("notes"): kApplicationsTable for a table of the
+// those later, so `init` also records the answer in notes: kApplicationsTable for a table of the
 // application's, and kMaker for a job queue of Waybill's.
 
 #include "sql/schema/table_maker.hpp"

@@ -101,7 +101,7 @@ Finding loss_finding(Store& store) {
     return {Finding::Level::ok, "losses", "this file is the backup of " + *taken + ", and lacks what came later", {}};
   std::string found = describe_possible_losses(store);
   if (found.empty())
-    found = recent_metadata_entry(store.rows(), note_name(store.table(), notes::kLosses), store.now()).value_or("");
+    found = recent_note(store.rows(), note_name(store.table(), notes::kLosses), store.now()).value_or("");
   if (found.empty()) return {Finding::Level::ok, "losses", "none are known", {}};
   return {Finding::Level::warning, "losses", found,
           "put again what producers still have of that time: what is there counts as duplicate"};

@@ -16,7 +16,7 @@
 namespace waybill {
 namespace {
 
-/// The metadata entry in which relays remember the sources, as {NAME: {"stopped": TIME}}. `stopped` is absent until the
+/// The note in which relays remember the sources, as {NAME: {"stopped": TIME}}. `stopped` is absent until the
 /// source has been stopped. If the entry is lost, a source that nobody reads goes unnoticed until it has run again.
 constexpr auto kSourcesNote = json_note("sources");
 

@@ -13,7 +13,7 @@ namespace waybill {
 namespace {
 
 /// Returns null if the entry can't be read, and throws only for an error that may pass. A database user without access
-/// to the metadata can deliver all the same. The status writer warns of that.
+/// to the notes can deliver all the same. The status writer warns of that.
 nlohmann::json commands_if_readable(IEventRepository& store) {
   try {
     return kCommandsNote.read(store);

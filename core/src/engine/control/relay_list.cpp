@@ -1,4 +1,4 @@
-// The list of a store's relays, which is one metadata entry with a JSON object for each relay. This file reads the
+// The list of a store's relays, which is one note with a JSON object for each relay. This file reads the
 // list, and implements RelayRegistration, which keeps a relay's own entry.
 //
 // A relay that crashes leaves its entry behind, so an entry needs a sign of life. On a server, the relay renews the

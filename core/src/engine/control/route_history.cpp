@@ -1,6 +1,6 @@
 // Stores each route's backlog, failures and latencies over time, for the dashboard's charts.
 //
-// The history is kept in metadata entries, so it needs no table. A scale (by minute or by hour) divides time into
+// The history is kept in notes, so it needs no table. A scale (by minute or by hour) divides time into
 // steps, and one entry, called a sheet, holds ten steps. So a write stays small. The sheets of a scale are reused in a
 // ring, so nothing has to be deleted. Latencies are kept as histograms, because those of several relays can be added
 // up, which percentiles can't.

@@ -1,4 +1,4 @@
-// Relays publish the state of their routes in one metadata entry, from which commands such as `waybill stats` read it.
+// Relays publish the state of their routes in one note, from which commands such as `waybill stats` read it.
 // The entry is a JSON list with an element for each route of each relay. A running relay puts its own elements first,
 // and a reader takes the first one for each pattern.
 

@@ -1,4 +1,4 @@
-// The metadata entries of sources: the position up to which each has read, and the messages that it has lost.
+// The notes of sources: the position up to which each has read, and the messages that it has lost.
 
 #include "core/internal/source_notes.hpp"
 

@@ -1,4 +1,4 @@
-// Reads and writes the metadata entry ("note") in which the relays of a store record each destination's outage and its
+// Reads and writes the note in which the relays of a store record each destination's outage and its
 // run of failures since the last delivery. It also appends the events that announce a destination's pause and
 // resumption.
 //

@@ -1,5 +1,5 @@
 #pragma once
-// Reads and writes the metadata entry ("note") in which all relays of a store record outages and runs of failures, and
+// Reads and writes the note in which all relays of a store record outages and runs of failures, and
 // appends the events that announce a destination's pause and resumption.
 //
 // Each pause must give exactly one event, with any number of relays and after a crash, although the entry and the event
@@ -20,11 +20,11 @@ struct EndpointFailureRun {
   bool operator==(const EndpointFailureRun&) const = default;
 };
 using EndpointFailureRuns = std::vector<EndpointFailureRun>;
-/// This limit for each destination keeps the metadata entry small. Each relay finds out about further endpoints by
+/// This limit for each destination keeps the note small. Each relay finds out about further endpoints by
 /// itself.
 inline constexpr std::size_t kMaxStoredFailureRuns = 20;
 
-/// One line of the metadata entry.
+/// One line of the note.
 struct StoredOutage : Outage {
   bool is_pause_announced{false};       ///< The event that announces the pause has been appended.
   std::optional<Timestamp> ended_at{};  ///< An ended entry stays only until its event is appended.

@@ -1,5 +1,5 @@
 // Reads and changes a store's rules, the settings that it keeps for all its processes (docs/concepts/rules.md). They
-// are stored as JSON in one metadata entry ("note"). StoreRules::resolve() decides whether the rule or a process's own
+// are stored as JSON in one note. StoreRules::resolve() decides whether the rule or a process's own
 // option applies when the two differ.
 //
 // Each rule records its origin: `url` (the URL of `init`, on a store without a preset), `preset`, `init` (the same on

@@ -1,5 +1,5 @@
 // Keeps the ages of events right when the clock has been wrong, so that retention does not remove them too early.
-// WrongTimesLog records in a metadata entry which spans of time came from a wrong clock.
+// WrongTimesLog records in a note which spans of time came from a wrong clock.
 //
 // A clock is behind if it shows a time before kEarliestSetClock, or before a time that the store has already seen. Each
 // WrongTimes holds the readings [from, until) of such a clock, and `trusted_from`, the time that it must reach to be

@@ -1,4 +1,4 @@
-// Reads and edits metadata entries ("notes", the rows of `waybill_note`) that hold JSON. A member that is missing or
+// Reads and edits notes (the rows of `waybill_note`) that hold JSON. A member that is missing or
 // has the wrong type reads as empty, since another version of Waybill may have written the entry.
 
 #include "engine/store/json_note.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// Reads and changes metadata entries ("notes") that hold JSON and are shared by several processes. Another version of
+// Reads and changes notes that hold JSON and are shared by several processes. Another version of
 // Waybill may have written an entry, so a member that is missing or has another type reads as empty, and never throws.
 
 #include <cstdint>

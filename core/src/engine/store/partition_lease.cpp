@@ -1,7 +1,7 @@
 // Implements PartitionLease, by which a group of relays divides a store's 64 partitions. An event's partition follows
 // from a hash of its aggregate id, and a set of partitions is a 64-bit mask.
 //
-// The leases of the group are kept in one metadata entry ("note"), which is changed by compare-and-swap. There is no
+// The leases of the group are kept in one note, which is changed by compare-and-swap. There is no
 // leader: at each renewal, a relay works out its fair share, gives up what it holds beyond that, and takes free
 // partitions if it holds less.
 //
@@ -154,7 +154,7 @@ std::vector<PartitionLease::Holder> PartitionLease::holders(IEventRepository& st
 
 PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes,
                                std::function<Duration()> stopwatch)
-    : lease_entry_name_(notes::named(notes::kPartitions, group)),
+    : lease_note_name_(notes::named(notes::kPartitions, group)),
       owner_(std::move(owner)),
       lease_duration_(length),
       stopwatch_(std::move(stopwatch)),
@@ -168,7 +168,7 @@ PartitionLease::PartitionLease(std::string_view group, std::string owner, Durati
 // `edit`. The entry is written only if Holdings::is_modified is set then. All of this is repeated if another relay was
 // faster.
 void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
-  notes::kPartitions.with_name(lease_entry_name_).edit(store, [&](std::string& text) {
+  notes::kPartitions.with_name(lease_note_name_).edit(store, [&](std::string& text) {
     Holdings holdings(text);
     // With a cached time from before a step of the clock, this would undo the corrections that other relays have made.
     if (!text.empty()) store.refresh_clock();

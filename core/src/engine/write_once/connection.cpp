@@ -144,7 +144,7 @@ void Connection::finish_delivered(const std::map<std::int64_t, Completion>& deli
 }
 
 /// Maintains the partition lease, and then passes the settlements and the claim on to the store in two cases:
-/// - The relay has no lease. The claim then takes events only if the metadata entry ("note") that lists all leases
+/// - The relay has no lease. The claim then takes events only if the note that lists all leases
 ///   still has the text `unleased_note`, which shows that no other relay has taken a lease meanwhile.
 /// - The relay has a lease but must claim rows, or wants events that its list lacks: the newest, or those behind a
 ///   retry. The claim is then limited to the partitions that it still holds.

@@ -1,4 +1,4 @@
-// Reads and applies delivery records. A delivery record is a metadata entry ("note") that lists the events of one batch
+// Reads and applies delivery records. A delivery record is a note that lists the events of one batch
 // which a relay up to 0.6.0 has delivered, but whose rows still say pending. For example, a record of the ids
 // 100, 101 and 105 is stored as:
 //

@@ -1,6 +1,6 @@
 #pragma once
 // Relays up to release 0.6.0 put off updating the rows of delivered events, and saved "delivery records" instead: each
-// is a metadata entry that names the delivered events of one batch, whose rows still say pending. A store may still
+// is a note that names the delivered events of one batch, whose rows still say pending. A store may still
 // have some. A relay writes their rows before it takes any event, so that it repeats none. Nothing saves new records.
 
 #include <deque>
@@ -13,7 +13,7 @@
 
 namespace waybill::write_once {
 
-/// The name of a record's metadata entry, and the facts that are encoded in it.
+/// The name of a record's note, and the facts that are encoded in it.
 struct DeliveryRecordName {
   std::string text;
   Position first;  ///< When the events were read for delivery, and the first of their ids.

@@ -1,5 +1,5 @@
 // Keeps the stored list of "late cancels": events that were cancelled while a write-once relay was already delivering
-// them, and so may have arrived anyway. Commands read the list to warn the user. It is one metadata entry with a word
+// them, and so may have arrived anyway. Commands read the list to warn the user. It is one note with a word
 // `ID:FINGERPRINT` for each event, the latest last. The fingerprint is a hash of the event number, and tells the event
 // from a later one that reuses its id.
 
@@ -42,7 +42,7 @@ std::string late_cancels_text(const std::vector<LateCancel>& events) {
   return text;
 }
 
-/// The metadata entry with the list. Any process that notices a late cancel writes it. If it is lost, `cancel` and
+/// The note with the list. Any process that notices a late cancel writes it. If it is lost, `cancel` and
 /// `show` no longer warn that these events may have arrived.
 constexpr Note<std::vector<LateCancel>> kLateCancelsNote{"late cancels", parse_late_cancels, late_cancels_text};
 

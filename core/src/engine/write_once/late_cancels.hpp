@@ -1,6 +1,6 @@
 #pragma once
 // While an event is delivered without a claim, its row still says pending, so a cancel succeeds although the event may
-// arrive. This is a late cancel. Whoever notices one adds the event to a metadata entry, from which the commands
+// arrive. This is a late cancel. Whoever notices one adds the event to a note, from which the commands
 // `cancel` and `show` learn that they must warn the user.
 //
 // The entry has a word `ID:FINGERPRINT` for each event, the latest last. The fingerprint covers only the event number,

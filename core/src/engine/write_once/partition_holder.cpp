@@ -1,5 +1,5 @@
 // Takes, renews and gives up a relay's lease on partitions. The leases of all relays of a group are kept in one
-// metadata entry ("note"), with a set of partitions for each relay and route. A route's Gate is its flow control: it
+// note, with a set of partitions for each relay and route. A route's Gate is its flow control: it
 // knows whether the destination is paused or down, and lets a single event through as a "probe" to test one that is
 // down.
 

@@ -34,7 +34,7 @@ class WriteOnce::Shared final : public PartitionHolder {
   /// Returns the route of the lease whose partitions the request needs.
   [[nodiscard]] std::size_t route_of(const ClaimRequest& request) const;
   /// Takes, renews or drops the lease before a claim. If the relay goes without a lease, this returns the text of the
-  /// lease's metadata entry, and the caller's claim must check that the text is unchanged.
+  /// lease's note, and the caller's claim must check that the text is unchanged.
   ///
   /// The relay goes without a lease while events are rare or must_claim_rows() holds, unless another relay holds
   /// partitions or `always_holds` is set. It then claims as usual, which costs no more than taking a lease would, and

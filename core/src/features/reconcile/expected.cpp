@@ -146,7 +146,7 @@ std::uint64_t read_expected_events(IEventRepository& store, const ReconcileReque
   return request.search.subscription.empty() ? reader.read_events_of_routes() : reader.read_events_of_subscription();
 }
 
-// Returns a time after which no purged event was delivered. The metadata entry kGone has the last delivery among the
+// Returns a time after which no purged event was delivered. The note kGone has the last delivery among the
 // events that were purged or archived, so it may be later than necessary. A purge removes archived events by age, so it
 // has not got past the oldest event in the archive either.
 std::optional<Timestamp> purged_until(IEventRepository& store) {

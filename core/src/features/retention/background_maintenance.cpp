@@ -1,4 +1,4 @@
-// Runs the retention cleaner (waybill/janitor.hpp) on a background thread, and keeps its settings in line with the
+// Runs the janitor (waybill/janitor.hpp) on a background thread, and keeps its settings in line with the
 // store's rules.
 
 #include "core/internal/background_maintenance.hpp"
@@ -72,8 +72,8 @@ Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const 
   return retention;
 }
 
-// Replaces the cleaner if the rules have changed the retention, because cleaners with the same retention share one
-// lease. Rules that can't be read don't fail here: they stop only the cleaner's removals, and not its other work.
+// Replaces the janitor if the rules have changed the retention, because janitors with the same retention share one
+// lease. Rules that can't be read don't fail here: they stop only the janitor's removals, and not its other work.
 void BackgroundMaintenance::reload_rules() try {
   const Retention now = retention_under(read_rules(connection_->get()));
   if (now.archive_after == options_.retention.archive_after && now.purge_after == options_.retention.purge_after)
@@ -100,7 +100,7 @@ void BackgroundMaintenance::end() noexcept {
       janitor_->resign();
     }
   } catch (const std::exception&) {
-    last_error_message_.clear();  // The cleaner's lease then runs out by itself.
+    last_error_message_.clear();  // The janitor's lease then runs out by itself.
   }
   janitor_.reset();
   connection_.reset();

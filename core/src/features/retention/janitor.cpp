@@ -1,4 +1,4 @@
-// Implements Janitor, the retention cleaner. A pass purges and archives old events (the two kinds of "removal"),
+// Implements Janitor. A pass purges and archives old events (the two kinds of "removal"),
 // returns unused space, and updates the daily counts.
 //
 // It works in steps, each followed by a pause in which other writers get the database. No fixed step size would suit
@@ -6,7 +6,7 @@
 // grow without end. So a removal also owes two events for each one that is written while it runs, and while it owes
 // any, its steps are as large as the debt and its pauses as short as can be.
 //
-// Cleaners with the same retention elect one of them through a lease in a metadata entry. The lease only avoids
+// Janitors with the same retention elect one of them through a lease in a note. The lease only avoids
 // duplicate work. Nothing depends on it for safety.
 
 #include "waybill/janitor.hpp"
@@ -30,9 +30,9 @@ constexpr std::size_t kMaxItemsPerStep = 1000;
 /// in.
 constexpr Duration kMinPauseBetweenSteps = std::chrono::milliseconds{12};
 constexpr Duration kMaxPauseBetweenSteps = std::chrono::seconds{1};
-constexpr Duration kMaxCleanerLeaseDuration = std::chrono::minutes{20};
+constexpr Duration kMaxJanitorLeaseDuration = std::chrono::minutes{20};
 
-std::string cleaner_lease_entry_name(const Retention& retention) {
+std::string janitor_lease_note_name(const Retention& retention) {
   const auto text_of = [](std::optional<Duration> age) { return age ? format_duration(*age) : "-"; };
   return notes::named(notes::kUpkeep, text_of(retention.archive_after) + " " + text_of(retention.purge_after));
 }
@@ -42,11 +42,11 @@ std::optional<Duration> retention_age_for(Removal removal, const Retention& rete
 }
 
 /// Returns when a lease ends. Its stored text is `END OWNER`.
-Timestamp cleaner_lease_end(const std::string& text) {
+Timestamp janitor_lease_end(const std::string& text) {
   return parse_time(text.substr(0, text.find(' '))).value_or(Timestamp{});
 }
 
-/// Without a debt the cleaner works a quarter of the time, because above a third all of Waybill's SQLite writers pause.
+/// Without a debt the janitor works a quarter of the time, because above a third all of Waybill's SQLite writers pause.
 Duration pause_after_step(Duration took) { return std::clamp(3 * took, kMinPauseBetweenSteps, kMaxPauseBetweenSteps); }
 
 /// Counts the events that a removal owes. It tells new events by their ids, so it sees those of every writer.
@@ -70,7 +70,7 @@ class RemovalDebt {
  private:
   /// With two, a pass takes no longer than the pause before it, and so no event stays beyond two such pauses.
   static constexpr std::size_t kRemovalsPerNewEvent = 2;
-  /// After a burst, the cleaner soon goes back to its own pace.
+  /// After a burst, the janitor soon goes back to its own pace.
   static constexpr std::size_t kMaxDebt = 10 * kMaxItemsPerStep;
 
   std::optional<std::int64_t> read_newest_id() {
@@ -108,7 +108,7 @@ Janitor::Janitor(IEventRepository& store, JanitorOptions options, Rest rest)
     : store_(store),
       options_(std::move(options)),
       pause_between_steps_(std::move(rest)),
-      lease_entry_name_(cleaner_lease_entry_name(options_.retention)) {
+      lease_note_name_(janitor_lease_note_name(options_.retention)) {
   store_.services().work_in_background();
 }
 
@@ -122,7 +122,7 @@ JanitorReport Janitor::pass() {
       report.errors.push_back(error);
     }
   };
-  attempt([&] { is_pass_ended_ = is_leased_by_other(notes::kUpkeep.with_name(lease_entry_name_).read(store_)); });
+  attempt([&] { is_pass_ended_ = is_leased_by_other(notes::kUpkeep.with_name(lease_note_name_).read(store_)); });
   if (!report.errors.empty()) return report;
   // Purge first: events that are old enough for that need not be archived, and a full disk gets room.
   attempt([&] { remove(Removal::purge, report.purged); });
@@ -142,27 +142,27 @@ JanitorReport Janitor::pass() {
 }
 
 void Janitor::resign() {
-  if (!own_lease_text_.empty()) (void)store_.replace_note(lease_entry_name_, std::exchange(own_lease_text_, {}), "");
+  if (!own_lease_text_.empty()) (void)store_.replace_note(lease_note_name_, std::exchange(own_lease_text_, {}), "");
 }
 
-// Returns whether another cleaner holds the lease. One that ends later than any lease can last was written under a
+// Returns whether another janitor holds the lease. One that ends later than any lease can last was written under a
 // wrong clock, and is ignored.
 bool Janitor::is_leased_by_other(const std::string& text) {
   const Timestamp now = store_.now();
-  return text != own_lease_text_ && cleaner_lease_end(text) > now &&
-         !is_ahead(cleaner_lease_end(text), now + kMaxCleanerLeaseDuration);
+  return text != own_lease_text_ && janitor_lease_end(text) > now &&
+         !is_ahead(janitor_lease_end(text), now + kMaxJanitorLeaseDuration);
 }
 
-// Takes or renews the lease. Returns false if another cleaner has it.
+// Takes or renews the lease. Returns false if another janitor has it.
 bool Janitor::acquire_or_renew_lease() {
-  const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxCleanerLeaseDuration);
+  const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxJanitorLeaseDuration);
   const Timestamp end = store_.now() + length;
   // To save writes, the lease is renewed only when a quarter of it has passed.
-  if (!own_lease_text_.empty() && std::chrono::abs(end - cleaner_lease_end(own_lease_text_)) < length / 4) return true;
-  const std::string seen = notes::kUpkeep.with_name(lease_entry_name_).read(store_);
+  if (!own_lease_text_.empty() && std::chrono::abs(end - janitor_lease_end(own_lease_text_)) < length / 4) return true;
+  const std::string seen = notes::kUpkeep.with_name(lease_note_name_).read(store_);
   std::string next = format_time(end) + " " + options_.owner;
   try {
-    if (is_leased_by_other(seen) || !store_.replace_note(lease_entry_name_, seen, next)) return false;
+    if (is_leased_by_other(seen) || !store_.replace_note(lease_note_name_, seen, next)) return false;
     own_lease_text_ = std::move(next);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::full) throw;  // a purge is what makes room
@@ -170,13 +170,13 @@ bool Janitor::acquire_or_renew_lease() {
   return true;
 }
 
-// Pauses, and renews the lease. Returns false, and ends the pass, if the cleaner is to stop or has lost it.
+// Pauses, and renews the lease. Returns false, and ends the pass, if the janitor is to stop or has lost it.
 bool Janitor::pause_and_renew_lease(Duration pause) {
   is_pass_ended_ = !pause_between_steps_(pause) || !acquire_or_renew_lease();
   return !is_pass_ended_;
 }
 
-// Returns the age at which events are removed under the store's present rules. It is never shorter than the cleaner's
+// Returns the age at which events are removed under the store's present rules. It is never shorter than the janitor's
 // own setting.
 std::optional<Duration> Janitor::current_retention_age(Removal removal) {
   const std::optional<Duration> own = retention_age_for(removal, options_.retention);

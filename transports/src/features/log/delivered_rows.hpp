@@ -65,8 +65,8 @@ class DeliveredRowEraser {
   const Duration min_recheck_interval_;
   bool has_loaded_checkpoint_{false};
   std::optional<std::int64_t> highest_scanned_id_;  ///< The events up to this id have been scanned at least once.
-  std::optional<std::int64_t> saved_checkpoint_;  ///< The store's metadata entry says that no row waits up to this id.
-  Ranges waiting_ranges_;                         ///< The ranges are sorted by id.
+  std::optional<std::int64_t> saved_checkpoint_;    ///< The store's note says that no row waits up to this id.
+  Ranges waiting_ranges_;                           ///< The ranges are sorted by id.
   /// An error of EraseRows, which erase_some_due_rows() throws after its other work.
   std::optional<StorageError> failure_;
 };

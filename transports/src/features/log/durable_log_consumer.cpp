@@ -11,7 +11,7 @@ namespace waybill::input {
 namespace {
 
 /// An event is safe as soon as the store has committed it, so the position advances without waiting for deliveries. The
-/// position is saved in a metadata entry of the store. The position record in the followed database gets a second,
+/// position is saved in a note of the store. The position record in the followed database gets a second,
 /// earlier position, up to which all events are delivered. Another store can continue from there if this one is lost.
 class DurableLogConsumer final : public LogConsumer {
  public:

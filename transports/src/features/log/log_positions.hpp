@@ -68,7 +68,7 @@ class DurablePositions final : public LogPositions {
  public:
   [[nodiscard]] const LogProgress& safe_to_save() const noexcept override { return stored(); }
 
-  /// Returns the position that the store's metadata entry had when it was last read or written.
+  /// Returns the position that the store's note had when it was last read or written.
   [[nodiscard]] const std::string& position_in_metadata() const noexcept { return position_in_metadata_; }
   /// Takes the position from that entry. If it has changed, another relay has read on, and this one continues from
   /// there.
