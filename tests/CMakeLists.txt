@@ -85,9 +85,14 @@ if(WAYBILL_WITH_SQLITE AND WAYBILL_INSTALL)
   endif()
 endif()
 
+# ctest reads this file before it starts a test, so every script can import the package `tests`.
+set(python_path "${CMAKE_CURRENT_BINARY_DIR}/python_path.cmake")
+file(WRITE "${python_path}" "set(ENV{PYTHONPATH} [[${PROJECT_SOURCE_DIR}]])\n")
+
 # A test's folder is its subject, by which `tools/test SUBJECT` chooses. subjects.txt says what each one needs.
 get_directory_property(folders SUBDIRECTORIES)
 foreach(folder IN LISTS folders)
   cmake_path(GET folder FILENAME subject)
   set_property(DIRECTORY "${folder}" PROPERTY LABELS ${subject})
+  set_property(DIRECTORY "${folder}" APPEND PROPERTY TEST_INCLUDE_FILES "${python_path}")
 endforeach()

@@ -3,17 +3,14 @@
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import unittest
 import uuid
 from datetime import UTC, datetime
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from stores import Postgres  # noqa: E402
-from testkit import PATIENCE, Session  # noqa: E402
+from tests.soak.stores import Postgres
+from tests.support.testkit import PATIENCE, Session
 
 KEY = "ff112233-4455-6677-8899-aabbccddeeff"
 FLAGS = "pending = false\nsucceeded = true"

@@ -6,8 +6,8 @@ import unittest
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from shop import PAGES, Shop, add_tests
-from testkit import Receiver, Reply, eventually, sql, steps_of
+from tests.advice.shop import PAGES, Shop, add_tests
+from tests.support.testkit import Receiver, Reply, eventually, sql, steps_of
 
 COMMANDS = set(re.findall(r"`waybill ([^`…]*)`", PAGES))
 ONLY_READS = re.compile(r"(check|doctor|list|show|stats|who)\b(?! --(at|from))|relay --check|init --dry-run")

@@ -7,8 +7,8 @@ import sys
 import unittest
 from contextlib import ExitStack
 
-from shop import PAGES, Shop, add_tests
-from testkit import LOG_OPTIONS, Server, changed, eventually, steps_of
+from tests.advice.shop import PAGES, Shop, add_tests
+from tests.support.testkit import LOG_OPTIONS, Server, changed, eventually, steps_of
 
 PUBLISH = "CREATE PUBLICATION theirs FOR TABLE outboxevent"
 RELAY = "waybill relay --to stdout:?format=payload"

@@ -4,18 +4,16 @@ import json
 import os
 import re
 import subprocess
-import sys
 import unittest
 from contextlib import ExitStack
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parents[1]
-sys.path.append(str(TESTS / "support"))
-from testkit import WAYBILL, Session, changed, eventually, new_folder, run, sql, steps_of, unique_name  # noqa: E402
+from tests import ROOT
+from tests.support.testkit import WAYBILL, Session, changed, eventually, new_folder, run, sql, steps_of, unique_name
 
-REFERENCE = dict(re.findall(r'string_view k(\w+) = R"\((.*?)\)";', (TESTS / "mysql/seed_statements.hpp").read_text(),
-                            re.DOTALL))
-PAGES = " ".join(" ".join((TESTS.parent / f"docs/{page}.md").read_text().split())
+REFERENCE = dict(re.findall(r'string_view k(\w+) = R"\((.*?)\)";',
+                            (ROOT / "tests/mysql/seed_statements.hpp").read_text(), re.DOTALL))
+PAGES = " ".join(" ".join((ROOT / f"docs/{page}.md").read_text().split())
                  for page in ("operating/alerts", "operating/stuck", "reference/errors"))
 _EVENT = ("INSERT INTO biz_outbox_event (id, event_no, aggregate_type, aggregate_id, event_type, event_source, "
           "publish_channel, topic, event_payload) VALUES ({n}, 'E{n}', 'ORDER', '1', 'PAID', 'shop', 'MQ', 'a', '{n}')")

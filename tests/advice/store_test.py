@@ -8,11 +8,9 @@ import unittest
 from contextlib import closing
 from dataclasses import dataclass
 
-from shop import TESTS, Shop, add_tests
-from testkit import Receiver, Session, grants_of, steps_of
-
-sys.path.append(str(TESTS / "own_tables"))
-from application import shared_server  # noqa: E402
+from tests.advice.shop import Shop, add_tests
+from tests.own_tables.application import shared_server
+from tests.support.testkit import Receiver, Session, grants_of, steps_of
 
 SQLITE, POSTGRES, MYSQL = ("sqlite",), ("postgres",), ("mariadb", "mysql9")
 ALL = SQLITE + POSTGRES + MYSQL

@@ -3,7 +3,7 @@
 import contextlib
 import subprocess
 
-from peer import PATIENCE, Message, Peer
+from tests.brokers.peer import PATIENCE, Message, Peer
 
 
 class Amqp(Peer):

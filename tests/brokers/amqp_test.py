@@ -5,11 +5,11 @@ import time
 import unittest
 from decimal import Decimal
 
-import amqp_peer
-from contract import PATIENT, Bounded, Contract
-from peer import Message, eventually
-from source_contract import SourceContract
-from stage import stop
+from tests.brokers import amqp_peer
+from tests.brokers.contract import PATIENT, Bounded, Contract
+from tests.brokers.peer import Message, eventually
+from tests.brokers.source_contract import SourceContract
+from tests.brokers.stage import stop
 
 
 class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):

@@ -4,16 +4,12 @@ import contextlib
 import json
 import os
 import subprocess
-import sys
 import time
 import unittest
-from pathlib import Path
 from typing import Any
 
-import scripted
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import WAYBILL, eventually, new_folder, sql, unique_name, waybill  # noqa: E402
+from tests.brokers import scripted
+from tests.support.testkit import WAYBILL, eventually, new_folder, sql, unique_name, waybill
 
 EVENT = json.dumps({"event_no": "E1", "aggregate_type": "ORDER", "aggregate_id": "1", "event_type": "PAID",
                     "topic": "orders", "event_payload": {"cents": 5}})

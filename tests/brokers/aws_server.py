@@ -16,8 +16,9 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
-from stage import Receiver, Reply
-from testkit.receiver import Request
+
+from tests.brokers.stage import Receiver, Reply
+from tests.support.testkit.receiver import Request
 from werkzeug.test import Client
 
 ACCOUNT, REGION = "123456789012", "eu-west-1"

@@ -16,13 +16,14 @@ from pathlib import Path
 from unittest import mock
 from urllib.parse import parse_qsl, urlencode
 
-from aws_server import ACCOUNT, KEY_ID, REGION, SECRET, Amazon, SnsBatch, ask_moto, client_of
 from botocore.credentials import Credentials
-from contract import PATIENT
-from peer import Message
-from stage import FAILED, SUCCEEDED, Receiver, Reply, Stage, event, stop
-from stream import faults_of_stream, reader_of, wait_for_first_try, writer_of
-from testkit.certificates import new_certificate
+
+from tests.brokers.aws_server import ACCOUNT, KEY_ID, REGION, SECRET, Amazon, SnsBatch, ask_moto, client_of
+from tests.brokers.contract import PATIENT
+from tests.brokers.peer import Message
+from tests.brokers.stage import FAILED, SUCCEEDED, Receiver, Reply, Stage, event, stop
+from tests.brokers.stream import faults_of_stream, reader_of, wait_for_first_try, writer_of
+from tests.support.testkit.certificates import new_certificate
 
 ROLE = Credentials("ASIAROLE", "secret-of-the-role", "token/of+the=role" * 60)
 

@@ -3,10 +3,9 @@
 import json
 import os
 
-from contract import PATIENT
-from peer import Message
-from stage import FAILED
-
+from tests.brokers.contract import PATIENT
+from tests.brokers.peer import Message
+from tests.brokers.stage import FAILED
 
 
 class ConsumeContract:

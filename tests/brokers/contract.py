@@ -12,10 +12,10 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from peer import Message
-from stage import FAILED, Receiver, Stage, event, stop
-from stream import faults_of_stream, reader_of, wait_for_first_try, writer_of
-from testkit.certificates import new_certificate
+from tests.brokers.peer import Message
+from tests.brokers.stage import FAILED, Receiver, Stage, event, stop
+from tests.brokers.stream import faults_of_stream, reader_of, wait_for_first_try, writer_of
+from tests.support.testkit.certificates import new_certificate
 
 # Where a test is not about them, no time limit shall run out on a busy machine.
 PATIENT = {"timeout": "20s", "connect_timeout": "20s"}

@@ -6,7 +6,7 @@ import ssl
 import time
 import zlib
 
-from stage import Receiver, Reply, stop
+from tests.brokers.stage import Receiver, Reply, stop
 
 
 def token(user="waybill", seconds=600):

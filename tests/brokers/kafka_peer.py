@@ -6,7 +6,7 @@ import re
 import shutil
 from unittest import mock
 
-from peer import PATIENCE, Peer, eventually, from_headers, with_content_type
+from tests.brokers.peer import PATIENCE, Peer, eventually, from_headers, with_content_type
 
 
 class Kafka(Peer):

@@ -2,7 +2,7 @@
 
 import struct
 
-from stage import FAILED, SUCCEEDED, event
+from tests.brokers.stage import FAILED, SUCCEEDED, event
 
 # With two records in a batch, several batches of one partition are under way when one of them is refused.
 SMALL_BATCHES = {"librdkafka": "batch.num.messages=2"}

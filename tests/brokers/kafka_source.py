@@ -3,9 +3,9 @@
 import contextlib
 import re
 
-from contract import PATIENT
-from peer import PATIENCE, Message, eventually
-from stage import stop
+from tests.brokers.contract import PATIENT
+from tests.brokers.peer import PATIENCE, Message, eventually
+from tests.brokers.stage import stop
 
 
 class KafkaSource:

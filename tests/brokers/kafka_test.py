@@ -9,15 +9,15 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import kafka_peer
-from contract import PATIENT, Contract, Grouped, Partitioned
-from kafka_login import KafkaLogin
-from kafka_pipeline import KafkaPipeline
-from kafka_source import KafkaSource
-from peer import eventually
-from source_contract import SourceContract
-from stage import SUCCEEDED, Stage, event, stop
-from testkit import run
+from tests.brokers import kafka_peer
+from tests.brokers.contract import PATIENT, Contract, Grouped, Partitioned
+from tests.brokers.kafka_login import KafkaLogin
+from tests.brokers.kafka_pipeline import KafkaPipeline
+from tests.brokers.kafka_source import KafkaSource
+from tests.brokers.peer import eventually
+from tests.brokers.source_contract import SourceContract
+from tests.brokers.stage import SUCCEEDED, Stage, event, stop
+from tests.support.testkit import run
 
 # A payload column, and the values that Debezium 3.7.1 sent for it with the StringConverter and the JsonConverter.
 DEBEZIUM_VALUES = [('{"b": 1,  "a":2}', b'{"b": 1,  "a":2}', rb'"{\"b\": 1,  \"a\":2}"'),

@@ -14,9 +14,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from kafka_peer import Kafka
-from peer import eventually
-from stage import SUCCEEDED, Stage, event, stop
+from tests.brokers.kafka_peer import Kafka
+from tests.brokers.peer import eventually
+from tests.brokers.stage import SUCCEEDED, Stage, event, stop
 
 HEALTHY = [f"orders-{number}" for number in range(9)]
 

@@ -3,7 +3,7 @@
 import contextlib
 import signal
 
-from peer import Message, Peer, eventually
+from tests.brokers.peer import Message, Peer, eventually
 
 
 class Mqtt(Peer):

@@ -10,11 +10,11 @@ import socket
 import threading
 import unittest
 
-import mqtt_peer
-from contract import PATIENT, Contract
-from peer import Message, eventually
-from source_contract import SourceContract
-from stage import FAILED, Stage, event, stop
+from tests.brokers import mqtt_peer
+from tests.brokers.contract import PATIENT, Contract
+from tests.brokers.peer import Message, eventually
+from tests.brokers.source_contract import SourceContract
+from tests.brokers.stage import FAILED, Stage, event, stop
 
 
 class Mqtt(Contract, SourceContract, unittest.TestCase):

@@ -3,7 +3,7 @@
 import asyncio
 from urllib.parse import unquote
 
-from peer import PATIENCE, Peer, from_headers, with_content_type
+from tests.brokers.peer import PATIENCE, Peer, from_headers, with_content_type
 
 
 class Nats(Peer):

@@ -9,13 +9,13 @@ import socket
 import sqlite3
 import unittest
 
-import nats_peer
-from consume_contract import ConsumeContract
-from contract import PATIENT, Bounded, Contract, Grouped
-from peer import PATIENCE, Message
-from service_contract import ServiceContract
-from source_contract import SourceContract
-from stage import stop
+from tests.brokers import nats_peer
+from tests.brokers.consume_contract import ConsumeContract
+from tests.brokers.contract import PATIENT, Bounded, Contract, Grouped
+from tests.brokers.peer import PATIENCE, Message
+from tests.brokers.service_contract import ServiceContract
+from tests.brokers.source_contract import SourceContract
+from tests.brokers.stage import stop
 
 
 def group_named_in(log):

@@ -2,15 +2,14 @@
 
 import signal
 import subprocess
-import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlencode
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, eventually  # noqa: E402,F401
+from tests import ROOT
+from tests.support.testkit import PATIENCE, eventually  # noqa: F401
 
-BROKER_SERVER = Path(__file__).resolve().parents[2] / "tools/broker-server"
+BROKER_SERVER = ROOT / "tools/broker-server"
 
 
 @dataclass

@@ -4,12 +4,12 @@ import contextlib
 import sys
 from pathlib import Path
 
-from amqp_peer import Amqp
-from kafka_peer import Kafka
-from mqtt_peer import Mqtt
-from nats_peer import Nats
-from redis_peer import Redis
-from rocketmq_peer import Rocketmq
+from tests.brokers.amqp_peer import Amqp
+from tests.brokers.kafka_peer import Kafka
+from tests.brokers.mqtt_peer import Mqtt
+from tests.brokers.nats_peer import Nats
+from tests.brokers.redis_peer import Redis
+from tests.brokers.rocketmq_peer import Rocketmq
 
 PEERS = {peer.kind: peer for peer in (Kafka, Amqp, Nats, Mqtt, Redis, Rocketmq)}
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from peer import PATIENCE, Message, Peer, from_headers
+from tests.brokers.peer import PATIENCE, Message, Peer, from_headers
 
 
 class Redis(Peer):

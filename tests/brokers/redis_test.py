@@ -8,10 +8,10 @@ import subprocess
 import unittest
 from collections.abc import Callable
 
-import redis_peer
-from contract import PATIENT, Contract
-from peer import Message
-from stage import FAILED, SUCCEEDED, event
+from tests.brokers import redis_peer
+from tests.brokers.contract import PATIENT, Contract
+from tests.brokers.peer import Message
+from tests.brokers.stage import FAILED, SUCCEEDED, event
 
 
 class Redis(Contract, unittest.TestCase):

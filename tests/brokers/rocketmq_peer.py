@@ -4,7 +4,7 @@ import base64
 import json
 import subprocess
 
-from peer import Message, Peer
+from tests.brokers.peer import Message, Peer
 
 
 class Rocketmq(Peer):

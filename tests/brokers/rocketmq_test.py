@@ -2,10 +2,10 @@
 
 import unittest
 
-import rocketmq_peer
-from contract import Contract, Grouped, Partitioned
-from peer import Message
-from source_contract import SourceContract
+from tests.brokers import rocketmq_peer
+from tests.brokers.contract import Contract, Grouped, Partitioned
+from tests.brokers.peer import Message
+from tests.brokers.source_contract import SourceContract
 
 
 class Rocketmq(Contract, Grouped, Partitioned, SourceContract, unittest.TestCase):

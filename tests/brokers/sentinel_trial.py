@@ -17,10 +17,11 @@ import time
 from pathlib import Path
 
 import redis
-from redis_peer import Redis
-from stage import Stage, event, stop
-from testkit import eventually, run_trial
-from testkit.trial import say
+
+from tests.brokers.redis_peer import Redis
+from tests.brokers.stage import Stage, event, stop
+from tests.support.testkit import eventually, run_trial
+from tests.support.testkit.trial import say
 
 LONGEST_FAILOVER = 120  # seconds
 

@@ -7,10 +7,10 @@ import signal
 import socket
 import subprocess
 
-from contract import PATIENT
-from peer import Message
-from source_contract import LISTEN
-from stage import PATIENCE, WAYBILL, stop
+from tests.brokers.contract import PATIENT
+from tests.brokers.peer import Message
+from tests.brokers.source_contract import LISTEN
+from tests.brokers.stage import PATIENCE, WAYBILL, stop
 
 STORE = 'store = "sqlite:events.db"\n'
 

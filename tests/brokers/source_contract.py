@@ -9,10 +9,10 @@ import signal
 import subprocess
 import time
 
-from contract import PATIENT
-from peer import Message
-from stage import FAILED, event, stop
-from stream import faults_of_stream, wait_for_first_try, writer_of
+from tests.brokers.contract import PATIENT
+from tests.brokers.peer import Message
+from tests.brokers.stage import FAILED, event, stop
+from tests.brokers.stream import faults_of_stream, wait_for_first_try, writer_of
 
 LISTEN = ["--listen", "127.0.0.1:0"]
 

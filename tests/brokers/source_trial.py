@@ -6,8 +6,8 @@ import random
 import sys
 from collections import defaultdict
 
-from peer import Message
-from stage import FAILED, peak_megabytes, stop
+from tests.brokers.peer import Message
+from tests.brokers.stage import FAILED, peak_megabytes, stop
 
 KEYS = 20
 

@@ -6,14 +6,10 @@ import json
 import os
 import re
 import sqlite3
-import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-
-from interop.world import WAYBILL, World, event, stop  # noqa: E402,F401
-from testkit import PATIENCE, Delivery, Judge, Receiver, Reply, describe, eventually  # noqa: E402,F401
+from tests.interop.world import WAYBILL, World, event, stop  # noqa: F401
+from tests.support.testkit import PATIENCE, Delivery, Judge, Receiver, Reply, describe, eventually  # noqa: F401
 
 SUCCEEDED, FAILED = 2, 3
 

@@ -3,7 +3,7 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from stage import SUCCEEDED, Delivery, Judge, describe, event, eventually
+from tests.brokers.stage import SUCCEEDED, Delivery, Judge, describe, event, eventually
 
 AGGREGATES, BATCH, SECONDS_BETWEEN_BATCHES = 3, 5, 0.1
 

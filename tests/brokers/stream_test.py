@@ -7,8 +7,8 @@ import socket
 import subprocess
 import unittest
 
-from stage import Receiver, Stage
-from stream import faults_of_stream, wait_for_first_try, writer_of
+from tests.brokers.stage import Receiver, Stage
+from tests.brokers.stream import faults_of_stream, wait_for_first_try, writer_of
 
 
 class StreamCase(unittest.TestCase):

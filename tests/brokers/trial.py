@@ -11,9 +11,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from peers import PEERS
-from source_trial import source_trial
-from stage import SUCCEEDED, Stage, event, peak_megabytes, stop
+from tests.brokers.peers import PEERS
+from tests.brokers.source_trial import source_trial
+from tests.brokers.stage import SUCCEEDED, Stage, event, peak_megabytes, stop
 
 
 def trial(peer, stage, options):

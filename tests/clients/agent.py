@@ -3,11 +3,9 @@
 import json
 import os
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE  # noqa: E402
+from tests.support.testkit import PATIENCE
 
 LANGUAGES = ("cpp", "java", "python", "node", "go")
 

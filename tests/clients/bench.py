@@ -4,8 +4,8 @@ import argparse
 import re
 import statistics
 
-from agent import LANGUAGES, Agent
-from stores import DIALECTS, empty_database, servers, waybill
+from tests.clients.agent import LANGUAGES, Agent
+from tests.clients.stores import DIALECTS, empty_database, servers, waybill
 
 
 def rates(agent, name, per_transaction, seconds, rounds):

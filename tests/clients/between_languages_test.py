@@ -4,9 +4,9 @@ import contextlib
 import itertools
 import sys
 
-from agent import LANGUAGES, Agent
-from stores import DIALECTS, drain, empty_database, servers, waybill
-from turns import check_turns
+from tests.clients.agent import LANGUAGES, Agent
+from tests.clients.stores import DIALECTS, drain, empty_database, servers, waybill
+from tests.clients.turns import check_turns
 
 # Each language's serialiser has its own spelling for some of these.
 DATA = {"text": "订单 😀 <&> \u2028 / \"\\\n\x7f", "numbers": [1, 2.5, 1e21, 1e-7, -0.1, 2**53 - 1], "none": None}

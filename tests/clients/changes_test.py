@@ -5,9 +5,9 @@ import sys
 import time
 from datetime import datetime
 
-from agent import Agent
-from stores import DIALECTS, drain, empty_database, eventually, run_sql, servers, waybill
-from turns import event, start_waiting
+from tests.clients.agent import Agent
+from tests.clients.stores import DIALECTS, drain, empty_database, eventually, run_sql, servers, waybill
+from tests.clients.turns import event, start_waiting
 
 HOUR, LATER = 3_600_000, 2541499200123
 

@@ -14,9 +14,8 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-import stand_in
-import stores
-from agent import Agent
+from tests.clients import stand_in, stores
+from tests.clients.agent import Agent
 
 LANGUAGE, WORK = sys.argv[1], str(Path(sys.argv[2]).resolve())
 COMMAND = os.environ["WAYBILL_COMMAND"]

@@ -10,9 +10,9 @@ import time
 from datetime import timedelta
 from pathlib import Path
 
-from service import VARIANTS, Service, event, put
-from stores import empty_database, eventually, servers, waybill
-from testkit import Session
+from tests.clients.service import VARIANTS, Service, event, put
+from tests.clients.stores import empty_database, eventually, servers, waybill
+from tests.support.testkit import Session
 
 
 @contextlib.contextmanager

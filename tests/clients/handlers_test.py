@@ -14,10 +14,10 @@ from pathlib import Path
 from unittest import mock
 from urllib.parse import urlsplit
 
-from service import VARIANTS, event, put
-from stores import RULES, empty_database, eventually, make_older_store, run_sql, servers, waybill
-from testkit import Server
-from world import World
+from tests.clients.service import VARIANTS, event, put
+from tests.clients.stores import RULES, empty_database, eventually, make_older_store, run_sql, servers, waybill
+from tests.clients.world import World
+from tests.support.testkit import Server
 
 HOUR_MS = 3_600_000
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"

@@ -7,8 +7,8 @@ import re
 import statistics
 import time
 
-from agent import LANGUAGES, Agent
-from stores import DIALECTS, empty_database, servers, waybill
+from tests.clients.agent import LANGUAGES, Agent
+from tests.clients.stores import DIALECTS, empty_database, servers, waybill
 
 RUNS = itertools.count()
 

@@ -6,9 +6,9 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
-from agent import Agent
-from stores import DIALECTS, empty_database, run_sql, servers, waybill
-from turns import check_turns, event, start_waiting
+from tests.clients.agent import Agent
+from tests.clients.stores import DIALECTS, empty_database, run_sql, servers, waybill
+from tests.clients.turns import check_turns, event, start_waiting
 
 WRITERS, ROUNDS, ORDERS = 8, 25, 4
 

@@ -18,8 +18,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from agent import LANGUAGES, Agent
-from stores import PATIENCE, waybill
+from tests import ROOT
+from tests.clients.agent import LANGUAGES, Agent
+from tests.clients.stores import PATIENCE, waybill
 
 Json = dict[str, Any]
 
@@ -115,7 +116,7 @@ def play_vectors(language: str, work: str) -> int:
 
 
 def check_length(language: str) -> None:
-    examples = (HERE.parents[1] / "tools/clients" / language).glob("example*/**/[Rr]eceiver.*")
+    examples = (ROOT / "tools/clients" / language).glob("example*/**/[Rr]eceiver.*")
     sources = [HERE / "receiver.cpp"] if language == "cpp" else [
         path for path in examples if not {"target", "node_modules", "dist", "__pycache__"} & set(path.parts[-7:])]
     assert len(sources) == 1, f"expected one example receiver, found {sources}"

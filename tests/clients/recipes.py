@@ -6,12 +6,11 @@ or fails if the file failing/NUMBER exists. Where the framework has an error for
 
 import re
 import subprocess
-import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "readme"))
-from blocks import ROOT, read_blocks  # noqa: E402
+from tests import ROOT
+from tests.readme.blocks import read_blocks
 
 NODE_WORK = """
 import { existsSync, writeFileSync } from "node:fs";

@@ -7,17 +7,14 @@ import json
 import os
 import socket
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from recipes import Recipe, prepare
-from stores import PATIENCE, empty_database, eventually, waybill
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "readme"))
-from addresses import reserve_port  # noqa: E402
+from tests.clients.recipes import Recipe, prepare
+from tests.clients.stores import PATIENCE, empty_database, eventually, waybill
+from tests.readme.addresses import reserve_port
 
 MIB = 1 << 20
 # The first nearly fill the column's 64 KiB. The second nearly fill the room that binary mode counts on at any server.

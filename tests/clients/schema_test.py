@@ -3,8 +3,8 @@
 import json
 import sys
 
-from agent import Agent
-from stores import DIALECTS, RULES, drain, empty_database, make_older_store, run_sql, servers, waybill
+from tests.clients.agent import Agent
+from tests.clients.stores import DIALECTS, RULES, drain, empty_database, make_older_store, run_sql, servers, waybill
 
 
 def connect(agent: Agent, kind: str, url: str) -> None:

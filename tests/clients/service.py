@@ -8,7 +8,7 @@ import subprocess
 import threading
 from pathlib import Path
 
-from stores import PATIENCE, eventually
+from tests.clients.stores import PATIENCE, eventually
 
 VARIANTS = {"java": ["plain"], "python": ["plain", "async"], "node": ["async", "plain"], "go": ["plain"]}
 

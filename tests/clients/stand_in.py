@@ -7,16 +7,16 @@ import json
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/packaging/release"))
-import archives  # noqa: E402
-from files import File, Release  # noqa: E402
+from tests import ROOT
+from tools.packaging.release import archives
+from tools.packaging.release.files import File, Release
 
 # npm's command is a script that leads back to this one.
 NEXT_ON_PATH = """#!/usr/bin/env bash
 while read -r program; do [[ $program -ef $0 || $program == */node_modules/* ]] || break; done < <(type -ap waybill)
 exec "$program" "$@"
 """
-MANIFEST = Path(__file__).resolve().parents[2] / "tools/clients/node/package.json"
+MANIFEST = ROOT / "tools/clients/node/package.json"
 RELEASE = Release(json.loads(MANIFEST.read_text(encoding="utf-8"))["version"], "", 1_000_000_000)
 
 

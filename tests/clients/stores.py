@@ -10,8 +10,7 @@ import uuid
 from pathlib import Path
 from urllib.parse import urlsplit
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, eventually  # noqa: E402,F401
+from tests.support.testkit import PATIENCE, eventually  # noqa: F401
 
 KINDS = ("sqlite", "mariadb", "mysql9", "postgres")
 DIALECTS = {"sqlite": "sqlite", "mariadb": "mysql", "mysql9": "mysql", "postgres": "postgres"}

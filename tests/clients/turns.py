@@ -4,8 +4,8 @@ import re
 import uuid
 from urllib.parse import urlsplit
 
-from agent import Agent
-from stores import eventually, run_sql
+from tests.clients.agent import Agent
+from tests.clients.stores import eventually, run_sql
 
 Members = dict[str, object]
 

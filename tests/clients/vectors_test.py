@@ -9,8 +9,8 @@ import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from agent import LANGUAGES, Agent
-from stores import DIALECTS, drain, empty_database, run_sql, servers, waybill
+from tests.clients.agent import LANGUAGES, Agent
+from tests.clients.stores import DIALECTS, drain, empty_database, run_sql, servers, waybill
 
 VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text(encoding="utf-8"))
 ZONES = ("Asia/Shanghai", "America/New_York")  # The servers' sessions are in UTC.

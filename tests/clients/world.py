@@ -2,8 +2,8 @@
 
 import contextlib
 
-from service import Service
-from stores import DIALECTS, PATIENCE, empty_database, run_sql, waybill
+from tests.clients.service import Service
+from tests.clients.stores import DIALECTS, PATIENCE, empty_database, run_sql, waybill
 
 QUICK = ["--retry", "50ms", "--lease", "3s", "--recovery", "200ms"]
 SERIAL = {"sqlite": "INTEGER PRIMARY KEY", "mysql": "BIGINT AUTO_INCREMENT PRIMARY KEY", "postgres": "BIGSERIAL"}

@@ -14,9 +14,9 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from agent import Agent
-from stores import DIALECTS, PATIENCE, empty_database, eventually, run_sql, servers, waybill
-from turns import event
+from tests.clients.agent import Agent
+from tests.clients.stores import DIALECTS, PATIENCE, empty_database, eventually, run_sql, servers, waybill
+from tests.clients.turns import event
 
 SEED = int(os.environ.get("WAYBILL_TEST_SEED") or random.randrange(2**31))
 WRITERS, IMPORTED, STEPS, SHARED_ROUNDS = 8, 10_000, 400, 12

@@ -7,9 +7,9 @@ import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from clusters import Galera, Replicated, is_installed, store_of, wait_until
-from testkit import LOG_OPTIONS, WAYBILL, Events, changed, new_folder, run, steps_of, unique_name, waybill
-from trial import EVENTS, Trial, parse, start_relays
+from tests.cluster.clusters import Galera, Replicated, is_installed, store_of, wait_until
+from tests.cluster.trial import EVENTS, Trial, parse, start_relays
+from tests.support.testkit import LOG_OPTIONS, WAYBILL, Events, changed, new_folder, run, steps_of, unique_name, waybill
 
 SEED = os.environ.get("WAYBILL_TEST_SEED")
 STANDING = "SELECT publish_status, retry_count, COUNT(*) FROM biz_outbox_event GROUP BY 1, 2 ORDER BY 1, 2"

@@ -5,7 +5,6 @@ import os
 import re
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -13,8 +12,7 @@ from pathlib import Path
 
 import pymysql
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, TOOLS, Server, VirtualAddress, changed, eventually, run  # noqa: E402
+from tests.support.testkit import PATIENCE, TOOLS, Server, VirtualAddress, changed, eventually, run
 
 # Galera runs wsrep_sst_copy of this folder, and `ip` is in sbin.
 WITH_PATH = ["env", f"PATH={Path(__file__).resolve().parent}:{os.environ['PATH']}:/usr/sbin:/sbin"]

@@ -17,8 +17,9 @@ from collections import defaultdict
 from datetime import UTC
 from functools import partial
 
-from clusters import Galera, Replicated, store_of, wait_until
-from testkit import Events, LeaseAudit, PutLane, Relays, SqlLane, Strike, Writer, describe, run_trial, say, waybill
+from tests.cluster.clusters import Galera, Replicated, store_of, wait_until
+from tests.support.testkit import (Events, LeaseAudit, PutLane, Relays, SqlLane, Strike, Writer, describe, run_trial,
+                                   say, waybill)
 
 LANES = 3
 UNFINISHED = "SELECT id FROM biz_outbox_event WHERE publish_status IN (0, 1, 3) LIMIT 1"

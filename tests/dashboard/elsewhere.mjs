@@ -12,8 +12,8 @@ const click = (page, name) => page.getByRole("button", { name, exact: true }).cl
 
 /** Runs Python with the test kit, which has the databases' drivers, and returns what it prints. */
 function python(code, ...values) {
-  const PYTHONPATH = fileURLToPath(new URL("../support", import.meta.url));
-  const program = `from sys import argv; from testkit import *; ${code}`;
+  const PYTHONPATH = fileURLToPath(new URL("../..", import.meta.url));
+  const program = `from sys import argv; from tests.support.testkit import *; ${code}`;
   return run("/usr/bin/python3", ["-B", "-c", program, ...values], { PYTHONPATH }).trim();
 }
 
@@ -72,7 +72,7 @@ export const onPostgres = (context) => mainFlows(newDatabase(context, "WAYBILL_T
 
 export function overHttps() {
   const made = "from pathlib import Path; print(*certificates.new_certificate(Path(), 'localhost'))";
-  const [certificate, key] = python(`from testkit import certificates; ${made}`).split(" ");
+  const [certificate, key] = python(`from tests.support.testkit import certificates; ${made}`).split(" ");
   return mainFlows("sqlite:https.db", ["--certificate", certificate, "--key", key]);
 }
 

@@ -9,9 +9,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from rig import PATIENCE, PROFILE, WAYBILL, Rig, event
-
-from interop.wrong_clock import wrong_clock  # isort: skip
+from tests.device.rig import PATIENCE, PROFILE, WAYBILL, Rig, event
+from tests.interop.wrong_clock import wrong_clock  # isort: skip
 
 NATIVE = os.environ["WAYBILL_NATIVE"]
 # The emulator's clock is the program's. The library is not for the program itself.

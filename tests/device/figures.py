@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 
-from rig import DEFAULTS, LARGEST_PROGRAM, MB, WAYBILL, Rig, idle_relays, memory, wake_ups
+from tests.device.rig import DEFAULTS, LARGEST_PROGRAM, MB, WAYBILL, Rig, idle_relays, memory, wake_ups
 
 KINDS = ("stdout", "zmq+pub", "zmq+ack")
 

@@ -7,7 +7,7 @@ import re
 import subprocess
 import unittest
 
-from rig import LARGEST_PROGRAM, MB, PATIENCE, WAYBILL, Rig, eventually, idle_relays, memory
+from tests.device.rig import LARGEST_PROGRAM, MB, PATIENCE, WAYBILL, Rig, eventually, idle_relays, memory
 
 
 class DeviceProgram(unittest.TestCase):

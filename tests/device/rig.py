@@ -7,15 +7,11 @@ import re
 import signal
 import sqlite3
 import subprocess
-import sys
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-
-from interop.world import WAYBILL, World, event  # noqa: E402
-from testkit import PATIENCE, Receiver, eventually  # noqa: E402
+from tests.interop.world import WAYBILL, World, event
+from tests.support.testkit import PATIENCE, Receiver, eventually
 
 DEFAULTS = "sqlite:device.db"
 PROFILE = DEFAULTS + "?profile=device"

@@ -9,9 +9,9 @@ import subprocess
 import time
 import unittest
 
-from link import Link
-from rig import PATIENCE, Receiver, Rig, eventually
-from testkit.certificates import new_certificate
+from tests.device.link import Link
+from tests.device.rig import PATIENCE, Receiver, Rig, eventually
+from tests.support.testkit.certificates import new_certificate
 
 READINGS = 60  # in a round
 MOST_BYTES = 80  # for a reading

@@ -5,7 +5,7 @@ import signal
 import time
 import unittest
 
-from rig import DEFAULTS, MB, PATIENCE, Rig, eventually, idle_relays, sleeps, wake_ups
+from tests.device.rig import DEFAULTS, MB, PATIENCE, Rig, eventually, idle_relays, sleeps, wake_ups
 
 EVENTS = 66
 

@@ -15,14 +15,12 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("support", "brokers", "interop")]
-from link import SILENT, UP, Link  # noqa: E402
-from mqtt_peer import Mqtt  # noqa: E402
-from testkit import PATIENCE, SLOWNESS, WAYBILL, Receiver, eventually, run, run_trial, say  # noqa: E402
-from week_plan import BAD, BROKERS_LIMIT, HOUR, TROUBLES, plan_readings, plan_week  # noqa: E402
-from wrong_clock import LIBRARY, wrong_clock  # noqa: E402
+from tests.brokers.mqtt_peer import Mqtt
+from tests.device.link import SILENT, UP, Link
+from tests.device.week_plan import BAD, BROKERS_LIMIT, HOUR, TROUBLES, plan_readings, plan_week
+from tests.interop.wrong_clock import LIBRARY, wrong_clock
+from tests.support.testkit import PATIENCE, SLOWNESS, WAYBILL, Receiver, eventually, run, run_trial, say
 
 RATE = 3000
 MOST_BYTES = 1.5  # times the necessary ones

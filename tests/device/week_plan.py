@@ -4,7 +4,7 @@ import base64
 import json
 from dataclasses import dataclass
 
-from link import REFUSING, SILENT, UP
+from tests.device.link import REFUSING, SILENT, UP
 
 HOUR = 3600
 WEEK = 7 * 24 * HOUR

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from tidy.rules import with_text_masked
+from tests.tidy.rules import with_text_masked
 
 IF = re.compile(r"\bif\s*\(")
 JUMP = re.compile(r"\s*(?:\[\[\w+\]\]\s*)?(?:return|continue|break|throw)\b")

@@ -2,14 +2,11 @@
 
 import os
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parents[1]))
-
-from guards.finder import find_guards, with_switches  # noqa: E402
+from tests.guards.finder import find_guards, with_switches
 
 PROGRAM = """#include <cstdio>
 const char* named(int n) { return n == 3 ? "three" : nullptr; }

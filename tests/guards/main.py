@@ -11,11 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests"))
-
-from guards.finder import Guard, find_guards, with_switches  # noqa: E402
-from guards.runner import Test, Trace, tests_of, trace, verdict  # noqa: E402
+from tests import ROOT
+from tests.guards.finder import Guard, find_guards, with_switches
+from tests.guards.runner import Test, Trace, tests_of, trace, verdict
 
 TREE = ROOT / "build/guards/tree"
 TRACES = ROOT / "build/guards/traces.json"
@@ -137,7 +135,8 @@ def main() -> int:
         build(targets, servers)
         beside_servers = str(TREE / "tests/support/with_servers.sh")
         os.execv(beside_servers, [beside_servers, " ".join(servers), sys.executable, "-B", *sys.argv, "--built"])
-    os.environ.update(WAYBILL_TEST_PERCENT="20", WAYBILL_TEST_SEED="1", RC_PARAMS="seed=1 noshrink=1")
+    os.environ.update(WAYBILL_TEST_PERCENT="20", WAYBILL_TEST_SEED="1", RC_PARAMS="seed=1 noshrink=1",
+                      PYTHONPATH=str(TREE))
     sample = random.Random(options.seed).sample(guards, min(options.count or len(guards), len(guards)))
     sample.sort(key=lambda guard: (guard.path, guard.begin))
     noticed = 0

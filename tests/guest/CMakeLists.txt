@@ -31,4 +31,5 @@ set_tests_properties(guest.replica.mysql9 guest.frozen.mysql9 PROPERTIES LABELS 
 waybill_python_packages(guest ${CMAKE_CURRENT_BINARY_DIR}/python)
 add_test(NAME guest.sqlite_file COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_file_test.py)
 set_tests_properties(guest.sqlite_file PROPERTIES TIMEOUT 1200
-  ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>;PYTHONPATH=${CMAKE_CURRENT_BINARY_DIR}/python")
+  ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>"
+  ENVIRONMENT_MODIFICATION PYTHONPATH=path_list_prepend:${CMAKE_CURRENT_BINARY_DIR}/python)

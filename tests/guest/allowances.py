@@ -3,9 +3,9 @@
 import re
 from dataclasses import dataclass
 
-import dumps
-from life import Life
-from steps import MYSQL, REMAP, SERVERS
+from tests.guest import dumps
+from tests.guest.life import Life
+from tests.guest.steps import MYSQL, REMAP, SERVERS
 
 NO_STATUS = "no-status no-status-filter"
 

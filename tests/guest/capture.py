@@ -4,7 +4,8 @@ import json
 import os
 from urllib.parse import urlsplit
 
-from hosts import TESTS, Process, Refused, eventually, name_of, unique_name
+from tests import ROOT
+from tests.guest.hosts import Process, Refused, eventually, name_of, unique_name
 
 JARS = os.environ.get("WAYBILL_DEBEZIUM_JARS")
 
@@ -22,7 +23,7 @@ def start_debezium(life):
         "schema.history.internal": "io.debezium.storage.file.history.FileSchemaHistory",
     }
     words = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp",
-             f"{JARS}/*", TESTS / "guest/debezium/Capture.java", *(f"{key}={settings[key]}" for key in settings)]
+             f"{JARS}/*", ROOT / "tests/guest/debezium/Capture.java", *(f"{key}={settings[key]}" for key in settings)]
     life.debezium = Process(life, name, words, life.folder / f"{name}.ndjson")
     life.debezium.program = "java"
     life.debezium.start()

@@ -8,12 +8,10 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import NO_SYNC_OPTIONS, WAYBILL, Events, Server, Session, changed, eventually, unique_name  # noqa: E402
-from testkit import Receiver, new_folder, waybill  # noqa: E402
-from testkit.prometheus import get  # noqa: E402
+from tests.support.testkit import (NO_SYNC_OPTIONS, WAYBILL, Events, Server, Session, changed, eventually, unique_name,
+                                   Receiver, new_folder, waybill)
+from tests.support.testkit.prometheus import get
 
 
 class Connections(unittest.TestCase):

@@ -2,7 +2,7 @@
 
 from urllib.parse import urlsplit
 
-from hosts import TOOLS, changed, name_of, postgres_program, sql, tool
+from tests.guest.hosts import TOOLS, changed, name_of, postgres_program, sql, tool
 
 
 def mysql_tool(kind, which, url, *words, stdin=""):

@@ -3,8 +3,8 @@
 import json
 import re
 
-from hosts import changed, name_of, run
-from life import Life, now_and_then
+from tests.guest.hosts import changed, name_of, run
+from tests.guest.life import Life, now_and_then
 
 LOSS = "may be lost"
 

@@ -4,11 +4,9 @@ import signal
 import sys
 import unittest
 from contextlib import ExitStack
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (NO_SYNC_OPTIONS, Events, Relays, Server, Session, changed, eventually, new_folder,  # noqa: E402
-                     unique_name, waybill)
+from tests.support.testkit import (NO_SYNC_OPTIONS, Events, Relays, Server, Session, changed, eventually, new_folder,
+                                   unique_name, waybill)
 
 LOCK_THE_GATE = "SELECT n FROM gate FOR UPDATE"
 

@@ -15,12 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from allowances import allowance_for
-from following import FollowedLife
-from hosts import ON_SERVERS, PATIENCE, Replicating, find_servers
-from life import Life
-from parts import PARTS
-from steps import STEPS
+from tests.guest.allowances import allowance_for
+from tests.guest.following import FollowedLife
+from tests.guest.hosts import ON_SERVERS, PATIENCE, Replicating, find_servers
+from tests.guest.life import Life
+from tests.guest.parts import PARTS
+from tests.guest.steps import STEPS
 
 Case = namedtuple("Case", "store table step way")
 CASES = [Case(store, table, name, way) for name, step in STEPS.items() for store in step.stores.split()

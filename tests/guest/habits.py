@@ -2,7 +2,7 @@
 
 import io
 
-from hosts import Refused
+from tests.guest.hosts import Refused
 
 
 def writing(**values):

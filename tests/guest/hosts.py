@@ -1,7 +1,6 @@
 """The application's databases: sessions, catalogues, and the servers that replicate."""
 
 import sqlite3
-import sys
 import threading
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,24 +9,12 @@ from urllib.parse import urlsplit
 import psycopg2
 import pymysql
 
-TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "soak"), str(TESTS / "support")]
-import testkit  # noqa: E402
-from processes import Process  # noqa: E402,F401
-from soak import find_servers, start_server  # noqa: E402,F401
-from stores import ON_SERVERS, Sqlite  # noqa: E402,F401
-from testkit import (  # noqa: E402,F401
-    PATIENCE,
-    TOOLS,
-    WaitedInVain,
-    changed,
-    eventually,
-    kind_of,
-    new_folder,
-    postgres_program,
-    run,
-    unique_name,
-)
+from tests.soak.processes import Process  # noqa: F401
+from tests.soak.soak import find_servers, start_server  # noqa: F401
+from tests.soak.stores import ON_SERVERS, Sqlite  # noqa: F401
+from tests.support import testkit
+from tests.support.testkit import (  # noqa: F401
+    PATIENCE, TOOLS, WaitedInVain, changed, eventually, kind_of, new_folder, postgres_program, run, unique_name)
 
 ERRORS = (sqlite3.Error, pymysql.Error, psycopg2.Error)
 DIALECTS = {"sqlite": "sqlite", "mariadb": "mysql", "mysql9": "mysql", "postgres": "postgres"}

@@ -7,9 +7,9 @@ import time
 import uuid
 from contextlib import ExitStack, closing, suppress
 
-from hosts import (CATALOGUES, DIALECTS, ON_SERVERS, Process, Refused, Session, Sqlite, WaitedInVain, changed,
-                   eventually, kind_of, run, sql, unique_name)
-from layouts import LAYOUTS, ORDERS, SERIAL
+from tests.guest.hosts import (CATALOGUES, DIALECTS, ON_SERVERS, Process, Refused, Session, Sqlite, WaitedInVain,
+                               changed, eventually, kind_of, run, sql, unique_name)
+from tests.guest.layouts import LAYOUTS, ORDERS, SERIAL
 
 INIT = "waybill init"
 # The age of a backlog tells that something is wrong but not why, so it must not make `check` fail.

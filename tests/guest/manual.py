@@ -2,9 +2,9 @@
 
 import re
 
-from hosts import TESTS
+from tests import ROOT
 
-PAGE = TESTS.parent / "docs/concepts/guest.md"
+PAGE = ROOT / "docs/concepts/guest.md"
 BLOCKS = {"sqlite": "sql", "mysql": "mysql", "postgres": "pgsql"}
 
 

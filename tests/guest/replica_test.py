@@ -8,12 +8,10 @@ import unittest
 import urllib.error
 import urllib.request
 from contextlib import ExitStack
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (LOG_OPTIONS, PATIENCE, WAYBILL, Events, Server, changed, eventually,  # noqa: E402
-                     new_folder, run, sql, unique_name, waybill)
-from testkit.prometheus import OPENER  # noqa: E402
+from tests.support.testkit import (LOG_OPTIONS, PATIENCE, WAYBILL, Events, Server, changed, eventually, new_folder, run,
+                                   sql, unique_name, waybill)
+from tests.support.testkit.prometheus import OPENER
 
 EVENT = json.dumps({"event_no": "N", "aggregate_type": "A", "aggregate_id": "1", "event_type": "T",
                     "event_payload": {}})

@@ -1,7 +1,7 @@
 """MySQL's and MariaDB's replication by rows, and PostgreSQL's logical replication."""
 
-from dumps import load, schema_of
-from hosts import ERRORS, Refused, WaitedInVain, changed, eventually, name_of, sql, unique_name
+from tests.guest.dumps import load, schema_of
+from tests.guest.hosts import ERRORS, Refused, WaitedInVain, changed, eventually, name_of, sql, unique_name
 
 
 def replicate(life):

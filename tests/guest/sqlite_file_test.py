@@ -9,14 +9,11 @@ import os
 import random
 import re
 import subprocess
-import sys
 import unittest
-from pathlib import Path
 
 import apsw
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import WAYBILL, new_folder, rounds, run
+from tests.support.testkit import WAYBILL, new_folder, rounds, run
 
 # Each is a table with the column `name`, and what belongs to it.
 OBJECTS = (

@@ -3,15 +3,12 @@
 import json
 from dataclasses import dataclass
 
-import capture
-import dumps
-import manual
-import replicas
-from habits import (as_administrator, create_again, init_after, keep_rows, naming, new_table_like_it, on_writer,
-                    overlapping, retyped, waybill_with, write_and_ask_for_the_id, write_and_take_back, write_by_copy,
-                    write_one, write_twice, writer_with, writing)
-from layouts import LAYOUTS
-from life import Life
+from tests.guest import capture, dumps, manual, replicas
+from tests.guest.habits import (as_administrator, create_again, init_after, keep_rows, naming, new_table_like_it,
+                                on_writer, overlapping, retyped, waybill_with, write_and_ask_for_the_id,
+                                write_and_take_back, write_by_copy, write_one, write_twice, writer_with, writing)
+from tests.guest.layouts import LAYOUTS
+from tests.guest.life import Life
 
 MYSQL = "mariadb mysql9"
 SERVERS = f"{MYSQL} postgres"

@@ -24,7 +24,7 @@ if(WAYBILL_WITH_OTLP)
   set(python_folder "${CMAKE_CURRENT_BINARY_DIR}/python")
   waybill_python_packages(otlp ${python_folder})
   waybill_interop(otlp)
-  set_property(TEST interop.otlp APPEND PROPERTY ENVIRONMENT PYTHONPATH=${python_folder})
+  set_property(TEST interop.otlp PROPERTY ENVIRONMENT_MODIFICATION PYTHONPATH=path_list_prepend:${python_folder})
 endif()
 
 if(WAYBILL_WITH_ZMQ)

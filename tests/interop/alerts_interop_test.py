@@ -6,9 +6,8 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from world import WAYBILL, Receiver, World, event, eventually, free_port, stop
-
-from testkit.prometheus import get, samples, series_of, test_alerts  # isort: skip
+from tests.interop.world import WAYBILL, Receiver, World, event, eventually, free_port, stop
+from tests.support.testkit.prometheus import get, samples, series_of, test_alerts  # isort: skip
 
 MINUTES = 70  # The slowest of these alerts, that of a pause, takes an hour.
 PENDING = 'waybill_events{status="pending"}'

@@ -7,7 +7,8 @@ import unittest
 from pathlib import Path
 from urllib.parse import unquote
 
-from world import NODE_FOLDER, WAYBILL, ConnectProxy, Receiver, Reply, World, event, eventually, free_port, stop
+from tests.interop.world import (NODE_FOLDER, WAYBILL, ConnectProxy, Receiver, Reply, World, event, eventually,
+                                 free_port, stop)
 
 SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 NEXT_SECRET = "whsec_c2VjcmV0LW9mLXRoZS1uZXh0LXllYXIhIQ=="

@@ -13,7 +13,8 @@ import urllib.request
 from google.protobuf import json_format
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-from world import WAYBILL, Receiver, Reply, World, event, eventually, new_certificate, stop
+
+from tests.interop.world import WAYBILL, Receiver, Reply, World, event, eventually, new_certificate, stop
 
 TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 TRACEPARENT = f"00-{TRACE}-{PARENT}-01"

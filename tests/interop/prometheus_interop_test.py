@@ -14,9 +14,8 @@ import unittest
 import urllib.error
 import urllib.request
 
-from world import PATIENCE, WAYBILL, Receiver, World, event, eventually, free_port, rounds
-
-from testkit.prometheus import MONITORING, get, promtool, samples  # isort: skip
+from tests.interop.world import PATIENCE, WAYBILL, Receiver, World, event, eventually, free_port, rounds
+from tests.support.testkit.prometheus import MONITORING, get, promtool, samples  # isort: skip
 
 # What Prometheus and Grafana add themselves.
 ADDED_LABELS = {"job", "instance", "le"}

@@ -7,14 +7,12 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, Receiver, Reply, eventually, rounds  # noqa: E402,F401
-from testkit.certificates import new_certificate  # noqa: E402,F401
+from tests.support.testkit import PATIENCE, Receiver, Reply, eventually, rounds  # noqa: F401
+from tests.support.testkit.certificates import new_certificate  # noqa: F401
 
 WAYBILL = os.environ["WAYBILL_COMMAND"]
 NODE_FOLDER = os.environ.get("WAYBILL_INTEROP_NODE")

@@ -11,10 +11,8 @@ import subprocess
 import sys
 import time
 from collections import defaultdict
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, WAYBILL, Server, WaitedInVain, eventually, run_trial, say, waybill  # noqa: E402
+from tests.support.testkit import PATIENCE, WAYBILL, Server, WaitedInVain, eventually, run_trial, say, waybill
 
 HIGH_WATER = 100
 

@@ -11,9 +11,9 @@ import unittest
 from contextlib import closing
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "readme")]
-from blocks import ROOT, read_blocks  # noqa: E402
-from testkit import PATIENCE, eventually  # noqa: E402
+from tests import ROOT
+from tests.readme.blocks import read_blocks
+from tests.support.testkit import PATIENCE, eventually
 
 WAYBILL = str(Path(sys.argv[1]).resolve())
 PYTHON = "/usr/bin/python3"  # pyzmq is Debian's (python3-zmq), which no other Python finds

@@ -10,12 +10,10 @@ import signal
 import subprocess
 import sys
 import time
-from pathlib import Path
 
 import zmq
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, WAYBILL, eventually, run, run_trial, waybill  # noqa: E402
+from tests.support.testkit import PATIENCE, WAYBILL, eventually, run, run_trial, waybill
 
 EVENTS = 3000
 

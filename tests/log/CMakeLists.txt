@@ -13,6 +13,12 @@ function(waybill_log_test name kind)
   endif()
 endfunction()
 
+# The arguments are modules of this folder, or their classes or cases.
+function(waybill_log_cases name kind)
+  list(TRANSFORM ARGN PREPEND tests.log. OUTPUT_VARIABLE cases)
+  waybill_log_test(${name} ${kind} -m unittest ${cases})
+endfunction()
+
 foreach(kind postgres mariadb mysql9)
   set(own binlog)
   if(kind STREQUAL "postgres")
@@ -25,14 +31,13 @@ endforeach()
 
 # The quick tests are cheap cases of those files, which share one server of each kind.
 function(waybill_quick_log_test kind)
-  waybill_log_test(quick ${kind} -m unittest
+  waybill_log_cases(quick ${kind}
     contract_test.Source.test_run_that_ends_within_a_transaction_is_continued_there
     mapping_test.Mapping.test_paths_constants_filter_status_and_a_key_of_two_columns
     members_test.Members.test_copied_and_moved_rows_are_not_sent_and_the_other_tables_go_on
     rows_test.Rows.test_only_a_delete_cancels_and_not_a_partition_that_is_dropped_or_emptied
     ${ARGN})
   # With a WORKING_DIRECTORY instead, ctest would not give the test its folder's label.
-  set_property(TEST log.quick.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
   waybill_quick(log.quick.${kind})
 endfunction()
 waybill_quick_log_test(postgres
@@ -49,8 +54,7 @@ waybill_quick_log_test(mariadb
   mapping_test.Mapping.test_waybills_own_table)
 
 foreach(kind postgres mariadb mysql9)
-  waybill_log_test(shards ${kind} -m unittest scope_test identity_test members_test)
-  set_property(TEST log.shards.${kind} APPEND PROPERTY ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
+  waybill_log_cases(shards ${kind} scope_test identity_test members_test)
 endforeach()
 
 if(WAYBILL_WITH_ZMQ)

@@ -6,9 +6,9 @@ import socket
 import threading
 import unittest
 
-from case import FILE, only_on
-from shard_case import ShardCase
-from testkit import changed
+from tests.log.case import FILE, only_on
+from tests.log.shard_case import ShardCase
+from tests.support.testkit import changed
 
 ONE = {"table": "shop", "layout": "debezium"}
 SHARDS = {"tables": "shop*"}

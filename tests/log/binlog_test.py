@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import FILE, KIND, MEMORY, Case, new_server, only_on
-from testkit import VirtualAddress, changed, eventually
+from tests.log.case import FILE, KIND, MEMORY, Case, new_server, only_on
+from tests.support.testkit import VirtualAddress, changed, eventually
 
 IS_MARIADB = KIND == "mariadb"
 

@@ -8,13 +8,10 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import unittest
 import uuid
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import LOG_OPTIONS, PATIENCE, WAYBILL, Receiver, Server, changed, eventually, new_folder, run  # noqa: E402
+from tests.support.testkit import LOG_OPTIONS, PATIENCE, WAYBILL, Receiver, Server, changed, eventually, new_folder, run
 
 KIND = os.environ.get("WAYBILL_TEST_DATABASE", "postgres")
 FILE, MEMORY = "sqlite:events.db", "memory:"

@@ -11,8 +11,8 @@ import threading
 import unittest
 import urllib.request
 
-from case import FILE, KIND, MEMORY, Case, new_server
-from testkit import run
+from tests.log.case import FILE, KIND, MEMORY, Case, new_server
+from tests.support.testkit import run
 
 
 class Source(Case):

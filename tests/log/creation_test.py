@@ -4,8 +4,8 @@ import unittest
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from case import KIND, MEMORY, Case, only_on
-from testkit import PATIENCE
+from tests.log.case import KIND, MEMORY, Case, only_on
+from tests.support.testkit import PATIENCE
 
 GATE = """
 CREATE FUNCTION gate() RETURNS event_trigger LANGUAGE plpgsql SET lock_timeout = 0

@@ -13,7 +13,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-from case import FILE, KIND, MEMORY, Case, only_on
+from tests.log.case import FILE, KIND, MEMORY, Case, only_on
 
 THRESHOLDS = ("--age-warn", "3s", "--down-warn", "3s")
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -3,8 +3,8 @@
 import time
 import unittest
 
-from case import FILE, MEMORY
-from shard_case import BOTH, ShardCase
+from tests.log.case import FILE, MEMORY
+from tests.log.shard_case import BOTH, ShardCase
 
 SMALL = "?max_payload=2000"
 

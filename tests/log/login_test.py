@@ -11,10 +11,10 @@ import time
 import unittest
 from collections.abc import Callable
 
-from case import FILE, KIND, Case, new_server, only_on
-from cleartext_server import cleartext_server
-from testkit import PATIENCE, WAYBILL, changed, run, unique_name
-from testkit.certificates import new_certificate
+from tests.log.case import FILE, KIND, Case, new_server, only_on
+from tests.log.cleartext_server import cleartext_server
+from tests.support.testkit import PATIENCE, WAYBILL, changed, run, unique_name
+from tests.support.testkit.certificates import new_certificate
 
 ROTATIONS = int(os.environ.get("WAYBILL_TEST_ROTATIONS", "2"))
 SECONDS = float(os.environ.get("WAYBILL_TEST_ROTATE_SECONDS", "0"))

@@ -9,8 +9,8 @@ import random
 import re
 import unittest
 
-from case import FILE, KIND, MEMORY, Case, only_on
-from testkit import rounds
+from tests.log.case import FILE, KIND, MEMORY, Case, only_on
+from tests.support.testkit import rounds
 
 CONTENT = ("event_no", "aggregate_type", "aggregate_id", "event_type", "event_version", "event_source", "topic",
            "publish_channel", "routing_key", "event_payload", "event_headers", "trace_id", "remark", "max_retry_count")

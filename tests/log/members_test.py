@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import FILE, KIND, MEMORY, only_on
-from shard_case import BOTH, ShardCase
+from tests.log.case import FILE, KIND, MEMORY, only_on
+from tests.log.shard_case import BOTH, ShardCase
 
 SHARDS = {"tables": "shop*"}
 IS_POSTGRES = KIND == "postgres"

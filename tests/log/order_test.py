@@ -4,9 +4,9 @@ import json
 import unittest
 import uuid
 
-from case import FILE, MEMORY, only_on
-from shard_case import ShardCase
-from testkit import Receiver
+from tests.log.case import FILE, MEMORY, only_on
+from tests.log.shard_case import ShardCase
+from tests.support.testkit import Receiver
 
 
 class TableRead(ShardCase):

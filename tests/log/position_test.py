@@ -8,8 +8,8 @@ import sqlite3
 import time
 import unittest
 
-from case import FILE, KIND, MEMORY, Case
-from testkit import run
+from tests.log.case import FILE, KIND, MEMORY, Case
+from tests.support.testkit import run
 
 IS_POSTGRES = KIND == "postgres"
 # Version 0.2 has written only these lines. With the path of its program, the test takes that instead.

@@ -2,7 +2,7 @@
 
 import unittest
 
-from case import FILE, KIND, MEMORY, Case, new_server, only_on
+from tests.log.case import FILE, KIND, MEMORY, Case, new_server, only_on
 
 COLUMNS = "id text NOT NULL, aggregatetype text NOT NULL, aggregateid text NOT NULL, type text, payload jsonb"
 REVERSED = ", ".join(reversed(COLUMNS.split(", ")))

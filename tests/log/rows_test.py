@@ -7,8 +7,8 @@ import unittest
 from datetime import datetime
 from unittest import mock
 
-from case import FILE, KIND, MEMORY, Case, new_server, only_on
-from testkit import postgres_program
+from tests.log.case import FILE, KIND, MEMORY, Case, new_server, only_on
+from tests.support.testkit import postgres_program
 
 MAPPING = """name = "jobs"\nstatus = {pending = "NEW", succeeded = "DONE", cancelled = "OFF"}
     columns = {event_no = "number", aggregate_id = "owner", event_payload = "body", publish_status = "state", \

@@ -4,8 +4,8 @@ import re
 import time
 import unittest
 
-from case import FILE, KIND, MEMORY, only_on
-from shard_case import BOTH, ShardCase
+from tests.log.case import FILE, KIND, MEMORY, only_on
+from tests.log.shard_case import BOTH, ShardCase
 
 SHARDS = {"tables": "shop*"}
 ONE = {"table": "shop", "layout": "debezium"}

@@ -2,7 +2,7 @@
 
 import json
 
-from case import FILE, MEMORY, Case
+from tests.log.case import FILE, MEMORY, Case
 
 BOTH = FILE, MEMORY
 

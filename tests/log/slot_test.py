@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import FILE, MEMORY, Case, new_server
-from testkit import LOG_OPTIONS, postgres_program
+from tests.log.case import FILE, MEMORY, Case, new_server
+from tests.support.testkit import LOG_OPTIONS, postgres_program
 
 
 class Slot(Case):

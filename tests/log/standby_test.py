@@ -6,8 +6,8 @@ import threading
 import time
 import unittest
 
-from case import FILE, KIND, MEMORY, Case
-from testkit import Receiver
+from tests.log.case import FILE, KIND, MEMORY, Case
+from tests.support.testkit import Receiver
 
 LONGEST_UNREAD = 10  # After so many seconds without reading, a source closes its stream.
 

@@ -1,14 +1,10 @@
 """The steady stream of tests/brokers, through a log source that joins in the middle of it."""
 
 import json
-import sys
 import unittest
-from pathlib import Path
 
-from case import FILE, Case
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "brokers"))
-from stream import faults_of_stream  # noqa: E402
+from tests.brokers.stream import faults_of_stream
+from tests.log.case import FILE, Case
 
 
 class Stream(Case):

@@ -8,21 +8,9 @@ of an aggregate's events in order.
 import argparse
 import random
 import sys
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (  # noqa: E402
-    LOG_OPTIONS,
-    Events,
-    Relays,
-    Server,
-    SqlLane,
-    VirtualAddress,
-    Writer,
-    changed,
-    run_trial,
-    waybill,
-)
+from tests.support.testkit import (LOG_OPTIONS, Events, Relays, Server, SqlLane, VirtualAddress, Writer, changed,
+                                   run_trial, waybill)
 
 EVENTS = Events(aggregates=997, payload="[%d]")
 DURABLE = ("--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1")

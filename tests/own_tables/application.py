@@ -5,10 +5,8 @@ import os
 import sys
 import unittest
 from contextlib import ExitStack
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import Session, changed, kind_of, new_folder, sql, unique_name, waybill  # noqa: E402
+from tests.support.testkit import Session, changed, kind_of, new_folder, sql, unique_name, waybill
 
 
 class InDatabase(unittest.TestCase):

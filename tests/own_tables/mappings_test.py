@@ -3,8 +3,8 @@
 import sys
 import unittest
 
-from application import InDatabase, shared_server
-from testkit import Receiver
+from tests.own_tables.application import InDatabase, shared_server
+from tests.support.testkit import Receiver
 
 LOCAL_MESSAGES = """CREATE TABLE {} (id INTEGER PRIMARY KEY, business_id VARCHAR(64) NOT NULL,
     message_type VARCHAR(64) NOT NULL, payload TEXT NOT NULL, status VARCHAR(16) NOT NULL DEFAULT 'PENDING',

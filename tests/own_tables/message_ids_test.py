@@ -8,13 +8,10 @@ import subprocess
 import sys
 import unittest
 from contextlib import ExitStack
-from pathlib import Path
 
-from application import InDatabase
-from testkit import LOG_OPTIONS, NO_SYNC_OPTIONS, WAYBILL, Events, Server, eventually, run
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "brokers"))
-import scripted  # noqa: E402
+from tests.brokers import scripted
+from tests.own_tables.application import InDatabase
+from tests.support.testkit import LOG_OPTIONS, NO_SYNC_OPTIONS, WAYBILL, Events, Server, eventually, run
 
 CONFIRMED = '{"stream":"S","seq":1}'
 REFUSED = '{"error":{"code":503}}'

@@ -14,15 +14,14 @@ import unittest
 import uuid
 from contextlib import ExitStack
 from datetime import datetime
-from pathlib import Path
 
-from application import InDatabase, shared_server
-from testkit import LOG_OPTIONS, NO_SYNC_OPTIONS, TOOLS, WAYBILL, Receiver, Server, Session, eventually
-from testkit import new_folder, run
+from tests import ROOT
+from tests.own_tables.application import InDatabase, shared_server
+from tests.support.testkit import (LOG_OPTIONS, NO_SYNC_OPTIONS, TOOLS, WAYBILL, Receiver, Server, Session, eventually,
+                                   new_folder, run)
 
-TESTS = Path(__file__).resolve().parents[1]
 STATEMENTS = {name: text for folder in ("mysql", "adopted") for name, text in re.findall(
-    r'string_view k(\w+) = R"\((.*?)\)";', (TESTS / folder / "seed_statements.hpp").read_text(), re.DOTALL)}
+    r'string_view k(\w+) = R"\((.*?)\)";', (ROOT / "tests" / folder / "seed_statements.hpp").read_text(), re.DOTALL)}
 # The reference describes this table by its entity alone.
 STATEMENTS["DomainTable"] = """CREATE TABLE domain_event_outbox (event_id VARCHAR(36) PRIMARY KEY,
     aggregate_type VARCHAR(64) NOT NULL, aggregate_id VARCHAR(64) NOT NULL, event_name VARCHAR(128) NOT NULL,
@@ -33,7 +32,7 @@ DEFINITIONS = {"biz_outbox_event": ("OutboxTable", "OutboxIndexes"),
                "outbox": ("LocalMessageTable",), "domain_event_outbox": ("DomainTable",)}
 STATUS = {"biz_outbox_event": "publish_status", "biz_message_event": "event_status"}
 READ_BROKER = """import json, sys
-from nats_peer import Nats
+from tests.brokers.nats_peer import Nats
 print(json.dumps([[one.headers["ce-time"], json.loads(one.body)] for one in Nats(sys.argv[1]).read(sys.argv[2])]))"""
 SEQUENCE = itertools.count()
 
@@ -133,8 +132,7 @@ class ToABroker(OnReference):
         for relay in relays:
             relay.terminate()
 
-        arrived = json.loads(run(TOOLS / "broker-server", "python", "-B", "-c", READ_BROKER, self.broker, table,
-                                 cwd=TESTS / "brokers").stdout)
+        arrived = json.loads(run(TOOLS / "broker-server", "python", "-B", "-c", READ_BROKER, self.broker, table).stdout)
         self.assertEqual(sorted(body["n"] for _, body in arrived), list(range(200, 700)))
         last = {}
         for written, body in arrived:

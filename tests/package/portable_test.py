@@ -28,10 +28,10 @@ import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-from testkit import PATIENCE, Receiver, eventually  # noqa: E402
+from tests import ROOT
+from tests.support.testkit import PATIENCE, Receiver, eventually
 
-TOOLS = Path(__file__).resolve().parents[2] / "tools"
+TOOLS = ROOT / "tools"
 NAME = "hooks.shop.test"
 INSTALLED = "/my tools:waybill"  # The C library splits its lists of folders at blanks and colons.
 NUMBERS = itertools.count()
@@ -99,7 +99,7 @@ class World:
         self.folder, self.roots, self.release = folder, roots, given
         if (given / "CMakeCache.txt").exists():
             self.release = self.new_folder()
-            run(sys.executable, "-B", TOOLS / "packaging/release/pack.py", given, "amd64", self.release)
+            run(sys.executable, "-B", "-m", "tools.packaging.release.pack", given, "amd64", self.release)
         self.tops = {}  # The unpacked tarballs, by their parts of tools/release.
         for tarball in self.release.glob("waybill-*-linux-*.tar.gz"):
             top = self.tops[tarball.name.partition("-linux-")[2].removesuffix(".tar.gz")] = self.new_folder()
@@ -295,12 +295,12 @@ class Portable(unittest.TestCase):
 
     def test_the_bundled_database_clients_pass_the_tls_login_tests(self):
         for kind, cases in (("mariadb", "MysqlTls"), ("postgres", "PostgresTls")):
-            run(sys.executable, "-B", TOOLS.parent / "tests/log/login_test.py", cases,
+            run(sys.executable, "-B", ROOT / "tests/log/login_test.py", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill"), "WAYBILL_TEST_DATABASE": kind})
 
     def test_the_bundled_curl_and_mosquitto_pass_the_aws_and_mqtt_tests_that_depend_on_their_version(self):
         for file, cases in (("aws_test.py", "arrive_unchanged"), ("mqtt_test.py", "version_3_is_named")):
-            run(TOOLS / "broker-server", "python", TOOLS.parent / "tests/brokers" / file, "-k", cases,
+            run(TOOLS / "broker-server", "python", ROOT / "tests/brokers" / file, "-k", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill")})
 
     def test_the_process_has_a_normal_name_and_command_line_and_reloads_on_sighup(self):
@@ -450,6 +450,7 @@ if __name__ == "__main__":
         as_root = [] if os.getuid() == 0 else ["sudo", "-n", "--preserve-env", "env", f"PATH={os.environ['PATH']}"]
         with tempfile.TemporaryDirectory(prefix="waybill-portable.", dir="/tmp") as place:  # A socket's path is short.
             sys.exit(subprocess.call([*as_root, "unshare", "--mount-proc", "--net", "--pid", "--kill-child",
+                                      "env", f"PYTHONPATH={ROOT}",  # sudo drops it
                                       sys.executable, "-B", __file__, place, *sys.argv[1:]]))
     run("mount", "-t", "tmpfs", "-o", "mode=755", "none", sys.argv[1])
     run("ip", "link", "set", "lo", "up", env={"PATH": "/usr/bin:/usr/sbin:/sbin"})

@@ -3,10 +3,8 @@
 import subprocess
 import sys
 from contextlib import ExitStack
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, Server, eventually  # noqa: E402
+from tests.support.testkit import PATIENCE, Server, eventually
 
 
 def play(stack, program, kind):

@@ -3,8 +3,9 @@
 import unittest
 
 import psycopg2
-from case import Case, new_role, shared_database
-from testkit import changed, eventually, sql, waybill
+
+from tests.postgres_operation.case import Case, new_role, shared_database
+from tests.support.testkit import changed, eventually, sql, waybill
 
 APPEND = "SELECT {}waybill_append('{}', 'ORDER', '1', 'PAID', '{{}}')"
 DRAIN = ("--to", "stdout:", "--drain")

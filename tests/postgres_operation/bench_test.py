@@ -3,8 +3,8 @@
 import json
 import unittest
 
-from case import Case
-from testkit import sql, waybill
+from tests.postgres_operation.case import Case
+from tests.support.testkit import sql, waybill
 
 
 class Bench(Case):

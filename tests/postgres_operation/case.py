@@ -3,26 +3,10 @@
 import contextlib
 import json
 import os
-import sys
 import unittest
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (  # noqa: E402
-    NO_SYNC_OPTIONS,
-    PATIENCE,
-    Events,
-    Judge,
-    Receiver,
-    Relays,
-    Server,
-    Session,
-    changed,
-    new_folder,
-    sql,
-    unique_name,
-    waybill,
-)
+from tests.support.testkit import (NO_SYNC_OPTIONS, PATIENCE, Events, Judge, Receiver, Relays, Server, Session, changed,
+                                   new_folder, sql, unique_name, waybill)
 
 # For tests in which an answer or a batch is lost, so that events wait for a lease.
 SHORT_LEASE = ("--lease", "1500ms", "--poll", "100ms", "--recovery", "100ms", "--retry", "100ms")

@@ -4,18 +4,14 @@ import contextlib
 import select
 import socket
 import ssl
-import sys
 import threading
 import unittest
-from pathlib import Path
 from urllib.parse import urlsplit
 
-from case import Case
-from proxy import Proxy
-from testkit import PADDING, WAYBILL, changed, eventually, run, sql, waybill
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "interop"))
-from wrong_clock import wrong_clock  # noqa: E402
+from tests.interop.wrong_clock import wrong_clock
+from tests.postgres_operation.case import Case
+from tests.postgres_operation.proxy import Proxy
+from tests.support.testkit import PADDING, WAYBILL, changed, eventually, run, sql, waybill
 
 RECORD = 16384
 

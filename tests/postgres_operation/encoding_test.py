@@ -4,8 +4,8 @@ import json
 import os
 import unittest
 
-from case import Case
-from testkit import WAYBILL, changed, run, sql, unique_name, waybill
+from tests.postgres_operation.case import Case
+from tests.support.testkit import WAYBILL, changed, run, sql, unique_name, waybill
 
 
 class Encoding(Case):

@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import SHORT_LEASE, Case
-from testkit import Writer, changed, sql, url_of_primary, waybill
+from tests.postgres_operation.case import SHORT_LEASE, Case
+from tests.support.testkit import Writer, changed, sql, url_of_primary, waybill
 
 
 class Failover(Case):

@@ -4,8 +4,8 @@ import json
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from case import Case, shared_database
-from testkit import Writer, changed, postgres_program, run, sql, waybill
+from tests.postgres_operation.case import Case, shared_database
+from tests.support.testkit import Writer, changed, postgres_program, run, sql, waybill
 
 
 class Maintenance(Case):

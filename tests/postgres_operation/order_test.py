@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import Case
-from testkit import sql, waybill
+from tests.postgres_operation.case import Case
+from tests.support.testkit import sql, waybill
 
 MANY = 21_000
 

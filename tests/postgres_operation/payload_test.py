@@ -6,17 +6,14 @@ WAYBILL_TEST_EVENTS names a file of events, as `waybill put` takes them one a li
 import json
 import os
 import random
-import sys
 import unittest
 from collections import defaultdict
 from pathlib import Path
 from urllib.parse import unquote
 
-from case import Case
-from testkit import COLUMNS, PATIENCE, TOOLS, postgres_program, run, sql
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "brokers"))
-from kafka_peer import Kafka  # noqa: E402
+from tests.brokers.kafka_peer import Kafka
+from tests.postgres_operation.case import Case
+from tests.support.testkit import COLUMNS, PATIENCE, TOOLS, postgres_program, run, sql
 
 # jsonb would refuse or rewrite each of these, or SQL, psql or an array literal could take a part for its own.
 AWKWARD = [

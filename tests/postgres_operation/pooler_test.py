@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import SHORT_LEASE, Case
-from testkit import Writer, changed, postgres_program, run, sql, waybill
+from tests.postgres_operation.case import SHORT_LEASE, Case
+from tests.support.testkit import Writer, changed, postgres_program, run, sql, waybill
 
 # PgBouncer itself gives each client its own value of the settings that are left out.
 SESSION_STATE = """

@@ -2,8 +2,8 @@
 
 import unittest
 
-from case import SHORT_LEASE, Case, new_role, shared_database
-from testkit import changed, sql, waybill
+from tests.postgres_operation.case import SHORT_LEASE, Case, new_role, shared_database
+from tests.support.testkit import changed, sql, waybill
 
 PRODUCER = """GRANT USAGE ON SCHEMA outbox TO {role};
 GRANT INSERT, SELECT (event_no) ON outbox.biz_outbox_event TO {role}"""

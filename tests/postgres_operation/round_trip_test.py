@@ -2,9 +2,9 @@
 
 import unittest
 
-from case import Case
-from proxy import Proxy
-from testkit import PADDING, changed, sql, waybill
+from tests.postgres_operation.case import Case
+from tests.postgres_operation.proxy import Proxy
+from tests.support.testkit import PADDING, changed, sql, waybill
 
 
 class RoundTrip(Case):

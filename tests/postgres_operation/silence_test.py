@@ -3,9 +3,9 @@
 import socket
 import unittest
 
-from case import SHORT_LEASE, Case
-from proxy import Proxy
-from testkit import PADDING, changed, eventually, sql
+from tests.postgres_operation.case import SHORT_LEASE, Case
+from tests.postgres_operation.proxy import Proxy
+from tests.support.testkit import PADDING, changed, eventually, sql
 
 # With these a relay gives up soon. One that does so for no other reason than a busy machine only connects again.
 IMPATIENT = {"timeout": "1s", "connect_timeout": "2", "sslmode": "disable"}

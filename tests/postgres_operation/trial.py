@@ -13,22 +13,9 @@ import random
 import shlex
 import sys
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (  # noqa: E402
-    NO_SYNC_OPTIONS,
-    Events,
-    Relays,
-    Server,
-    Session,
-    Writer,
-    run_trial,
-    say,
-    sql,
-    url_of_primary,
-    waybill,
-)
+from tests.support.testkit import (NO_SYNC_OPTIONS, Events, Relays, Server, Session, Writer, run_trial, say, sql,
+                                   url_of_primary, waybill)
 
 MOST_AHEAD = 20_000  # The writers keep the backlog below this, so that each part of a trial both writes and delivers.
 TOTALS = "SELECT count(*), count(*) FILTER (WHERE publish_status = 2) FROM biz_outbox_event"

@@ -5,25 +5,11 @@ import json
 import os
 import re
 import subprocess
-import sys
 import unittest
 import urllib.request
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (  # noqa: E402, F401
-    PATIENCE,
-    WAYBILL,
-    Receiver,
-    Reply,
-    changed,
-    eventually,
-    new_folder,
-    run,
-    sql,
-    unique_name,
-    waybill,
-)
+from tests.support.testkit import (  # noqa: F401
+    PATIENCE, WAYBILL, Receiver, Reply, changed, eventually, new_folder, run, sql, unique_name, waybill)
 
 
 def event(number, who, **more):

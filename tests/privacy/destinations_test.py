@@ -8,8 +8,8 @@ import struct
 import threading
 import unittest
 
-from case import Case, Receiver, event, eventually, fetch, sql
-from testkit.certificates import new_certificate
+from tests.privacy.case import Case, Receiver, event, eventually, fetch, sql
+from tests.support.testkit.certificates import new_certificate
 
 CLEARTEXT, MD5 = b"R" + struct.pack("!II", 8, 3), b"R" + struct.pack("!II", 12, 5) + b"salt"
 

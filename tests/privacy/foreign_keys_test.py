@@ -7,7 +7,7 @@ import sqlite3
 import subprocess
 import unittest
 
-from case import Case, changed, event, sql, unique_name
+from tests.privacy.case import Case, changed, event, sql, unique_name
 
 ALL = [f"E{n}" for n in range(1, 9)]
 KEPT = ["E1", "E2", "E5"]

@@ -11,7 +11,7 @@ import threading
 import unittest
 from pathlib import Path
 
-from case import WAYBILL, Case, Receiver, Reply, event, eventually, fetch, run, sql
+from tests.privacy.case import WAYBILL, Case, Receiver, Reply, event, eventually, fetch, run, sql
 
 SCHEMES = set(re.findall(r"[\w+]+(?=://)", run(WAYBILL, "urls").stdout))
 PAYLOAD = {"phone": "MARK-0100", "street": "MARK of a long and winding road", "nick": "Zyxwv"}

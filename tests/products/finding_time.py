@@ -15,8 +15,8 @@ import time
 from contextlib import ExitStack, closing
 from statistics import median
 
-from products import Debezium
-from shop import Shop, server_of
+from tests.products.products import Debezium
+from tests.products.shop import Shop, server_of
 
 FEW, PER_TRANSACTION = 1000, 10_000
 

@@ -10,10 +10,10 @@ import random
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-import products
-from products import plain
-from shop import PATIENCE, ShopCase, main
-from testkit import Receiver
+from tests.products import products
+from tests.products.products import plain
+from tests.products.shop import PATIENCE, ShopCase, main
+from tests.support.testkit import Receiver
 
 # One of the databases would round, sort, refuse or not recognise each of these if it were asked to parse it.
 AWKWARD = [

@@ -6,13 +6,13 @@ Maven fetches Spring Boot, so CI does not run this. It needs Java 17.
 import json
 import re
 import subprocess
-from pathlib import Path
 from urllib.parse import urlsplit
 
-import products
-from shop import PATIENCE, ShopCase, main
+from tests import ROOT
+from tests.products import products
+from tests.products.shop import PATIENCE, ShopCase, main
 
-MANUAL = Path(__file__).resolve().parents[2] / "docs/reference/other-outboxes.md"
+MANUAL = ROOT / "docs/reference/other-outboxes.md"
 BOMS = ("org.springframework.boot:spring-boot-dependencies:4.1.3",
         "org.springframework.modulith:spring-modulith-bom:2.1.1")
 LIBRARIES = ("org.springframework.modulith:spring-modulith-starter-jdbc", "org.postgresql:postgresql",

@@ -9,9 +9,9 @@ from collections import Counter
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-import products
-from products import plain
-from shop import PATIENCE, ShopCase, eventually, main
+from tests.products import products
+from tests.products.products import plain
+from tests.products.shop import PATIENCE, ShopCase, eventually, main
 
 ROWS, EARLIER, BATCH = 1000, 100, 20
 LINES_BEFORE_KILLS = (70, 130, 170)  # A relay gets further by what its pipe holds, and must leave the next one enough.

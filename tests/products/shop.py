@@ -9,10 +9,8 @@ import unittest
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "soak"))
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from stores import Mysql, Postgres, Sqlite  # noqa: E402
-from testkit import PATIENCE, eventually, kind_of  # noqa: E402,F401
+from tests.soak.stores import Mysql, Postgres, Sqlite
+from tests.support.testkit import PATIENCE, eventually, kind_of  # noqa: F401
 
 WAYBILL = os.environ["WAYBILL_COMMAND"]
 IN_UTC = {"mysql": "SET time_zone = '+00:00'", "postgres": "SET TIME ZONE 'UTC'"}

@@ -1,17 +1,14 @@
 """How tools/race reads a topic, checks it, and turns times into figures and a chart."""
 
 import struct
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
-
-from races import chart, events, figures  # noqa: E402
-from races.segments import Segment  # noqa: E402
-from races.system import Failure  # noqa: E402
+from tools.races import chart, events, figures
+from tools.races.segments import Segment
+from tools.races.system import Failure
 
 LATER = 5 + events.AGGREGATES  # the next event of the aggregate of event 5
 

@@ -41,8 +41,8 @@ endfunction()
 file(GLOB pages CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/README.md" "${PROJECT_SOURCE_DIR}/docs/*.md"
   "${PROJECT_SOURCE_DIR}/docs/*/*.md")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${pages} addresses.py blocks.py prepare.py transcripts.py)
-execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/prepare.py ${CMAKE_CURRENT_BINARY_DIR}
-  OUTPUT_VARIABLE calls COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${Python3_EXECUTABLE} -B -m tests.readme.prepare ${CMAKE_CURRENT_BINARY_DIR}
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE calls COMMAND_ERROR_IS_FATAL ANY)
 cmake_language(EVAL CODE "${calls}")
 
 # What the webhook example installs comes out of a cache that is filled beforehand.

@@ -5,8 +5,8 @@ import random
 import re
 import socket
 
-from blocks import Fault
-from transcripts import Step
+from tests.readme.blocks import Fault
+from tests.readme.transcripts import Step
 
 MYSQL, POSTGRES = "db.example.com:3306", "db.example.com:5432"
 # The kind of server that stands in for each address.

@@ -4,7 +4,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from tests import ROOT
+
 _FENCE = re.compile(r"^```(\w*) *([^\n`]*)\n(.*?)^```$", re.M | re.S)
 _FILE = re.compile(r"(?://|#|<!--) File: (\S+)")
 _SCRIPTS = ("console", "sh", "python", "sql", "mysql", "postgres")

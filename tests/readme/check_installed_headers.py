@@ -8,7 +8,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from blocks import ROOT, manual
+from tests import ROOT
+from tests.readme.blocks import manual
 
 HEADER = r"waybill/[\w/]+\.hpp"
 

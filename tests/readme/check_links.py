@@ -10,8 +10,9 @@ import re
 import sys
 from pathlib import Path
 
-from blocks import ROOT, Fault, contributing, manual, name_of, pages, read_blocks, read_prose
-from transcripts import steps_of
+from tests import ROOT
+from tests.readme.blocks import Fault, contributing, manual, name_of, pages, read_blocks, read_prose
+from tests.readme.transcripts import steps_of
 
 FOLDERS = ("backends", "core", "docs", "fuzz", "sql", "tests", "tools", "transports")
 MANUAL = ROOT / "docs"

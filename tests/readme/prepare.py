@@ -4,9 +4,9 @@
 import sys
 from pathlib import Path
 
-from addresses import SERVERS, stand_ins_of
-from blocks import Fault, name_of, pages, programs, read_blocks
-from transcripts import steps_of
+from tests.readme.addresses import SERVERS, stand_ins_of
+from tests.readme.blocks import Fault, name_of, pages, programs, read_blocks
+from tests.readme.transcripts import steps_of
 
 
 def private_servers(page: Path) -> list[str]:

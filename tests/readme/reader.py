@@ -6,14 +6,12 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from addresses import Addresses
-from blocks import ROOT, Block, Fault
-from comparison import first_difference, matches, matching_start, tidy
-from terminal import Process, Terminal
-from transcripts import Step
-
-sys.path.append(str(ROOT / "tests/support"))
-from testkit import PATIENCE, WaitedInVain, eventually  # noqa: E402
+from tests.readme.addresses import Addresses
+from tests.readme.blocks import Block, Fault
+from tests.readme.comparison import first_difference, matches, matching_start, tidy
+from tests.readme.terminal import Process, Terminal
+from tests.readme.transcripts import Step
+from tests.support.testkit import PATIENCE, WaitedInVain, eventually
 
 OUTPUT_PATIENCE = float(os.environ.get("WAYBILL_README_PATIENCE") or PATIENCE)
 

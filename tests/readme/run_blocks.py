@@ -7,12 +7,13 @@ import signal
 import sys
 from pathlib import Path
 
-from addresses import Addresses, ports_of, reserve_port, stand_ins_of
-from blocks import ROOT, Fault, programs, read_blocks
-from reader import Reader
-from stand_ins import needs_shared_mysql, needs_shared_postgres, start_servers
-from terminal import Terminal
-from transcripts import Step, steps_of
+from tests import ROOT
+from tests.readme.addresses import Addresses, ports_of, reserve_port, stand_ins_of
+from tests.readme.blocks import Fault, programs, read_blocks
+from tests.readme.reader import Reader
+from tests.readme.stand_ins import needs_shared_mysql, needs_shared_postgres, start_servers
+from tests.readme.terminal import Terminal
+from tests.readme.transcripts import Step, steps_of
 
 
 def run(page: Path, steps: list[Step], programs_folder: Path, shared_mysql: str | None) -> None:

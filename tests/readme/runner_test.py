@@ -7,10 +7,10 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from addresses import Addresses, ports_of, stand_ins_of
-from blocks import Fault, parse_blocks
-from comparison import matches, matching_start
-from transcripts import only_reads, steps_of
+from tests.readme.addresses import Addresses, ports_of, stand_ins_of
+from tests.readme.blocks import Fault, parse_blocks
+from tests.readme.comparison import matches, matching_start
+from tests.readme.transcripts import only_reads, steps_of
 
 HOST = socket.gethostname()
 

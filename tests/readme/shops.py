@@ -2,14 +2,10 @@
 
 import os
 import subprocess
-import sys
 from typing import Self
 from urllib.parse import urlsplit
 
-from blocks import ROOT
-
-sys.path.append(str(ROOT / "tests/support"))
-from testkit import changed, postgres_program  # noqa: E402
+from tests.support.testkit import changed, postgres_program
 
 
 def psql(url: str) -> list[str]:

@@ -2,18 +2,14 @@
 
 import os
 import re
-import sys
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
-from addresses import MYSQL, POSTGRES, SERVERS, stand_ins_of
-from blocks import ROOT
-from shops import PostgresShop, Shop, psql
-from transcripts import Step
-
-sys.path.append(str(ROOT / "tests/support"))
-from testkit import TOOLS, Server, changed, new_folder, postgres_program, run  # noqa: E402
+from tests.readme.addresses import MYSQL, POSTGRES, SERVERS, stand_ins_of
+from tests.readme.shops import PostgresShop, Shop, psql
+from tests.readme.transcripts import Step
+from tests.support.testkit import TOOLS, Server, changed, new_folder, postgres_program, run
 
 # As in production, since pages show what `waybill doctor` says about the server.
 _MYSQL_OPTIONS = ("--log-bin=binlog", "--server-id=1", "--gtid-mode=ON", "--enforce-gtid-consistency=ON",

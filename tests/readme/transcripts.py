@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass
 
-from blocks import Block, Fault
+from tests.readme.blocks import Block, Fault
 
 _MODES = re.compile(r"|repeated|running|(continued|stopped)( [1-9]\d*)?")
 _HERE_DOCUMENT = re.compile(r"(?<!<)<<-? *['\"]?([A-Za-z_]\w*)")

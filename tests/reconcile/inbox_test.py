@@ -3,8 +3,8 @@
 import os
 import unittest
 
-from outbox import WithOutbox, drain, hours_ago
-from testkit import Receiver, changed, kind_of, sql, unique_name, waybill
+from tests.reconcile.outbox import WithOutbox, drain, hours_ago
+from tests.support.testkit import Receiver, changed, kind_of, sql, unique_name, waybill
 
 FOREVER = ("--kept-for", "forever")
 

@@ -2,14 +2,11 @@
 
 import contextlib
 import json
-import sys
 import unittest
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import new_folder, waybill  # noqa: E402
+from tests.support.testkit import new_folder, waybill
 
 COUNTS = ("arrived", "missing", "too_recent", "too_old", "undelivered", "elsewhere", "uncertain", "purged",
           "sent_again")

@@ -2,17 +2,14 @@
 
 import contextlib
 import json
-import sys
 import unittest
-from pathlib import Path
 from typing import Any
 
 from kafka import TopicPartition
-from outbox import WithOutbox, drain, hours_ago
-from testkit import PATIENCE, TOOLS, new_folder, run, sql, unique_name, waybill
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "brokers"))
-from kafka_peer import Kafka  # noqa: E402
+from tests.brokers.kafka_peer import Kafka
+from tests.reconcile.outbox import WithOutbox, drain, hours_ago
+from tests.support.testkit import PATIENCE, TOOLS, new_folder, run, sql, unique_name, waybill
 
 
 class Topics(WithOutbox):

@@ -17,8 +17,8 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from outbox import drain
-from testkit import NO_SYNC_OPTIONS, TOOLS, WAYBILL, Server, Session, run, run_trial, say, waybill
+from tests.reconcile.outbox import drain
+from tests.support.testkit import NO_SYNC_OPTIONS, TOOLS, WAYBILL, Server, Session, run, run_trial, say, waybill
 
 DATABASES = ["sqlite", "mariadb", "mysql9", "postgres"]
 MOST_BYTES = 64_000_000

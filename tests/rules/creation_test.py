@@ -4,8 +4,8 @@ import json
 import os
 import unittest
 
-from rules_test import OnStore
-from testkit import Session, sql
+from tests.rules.rules_test import OnStore
+from tests.support.testkit import Session, sql
 
 JOBS = "table=biz_message_event"
 RELAY = ("--to", "stdout:?format=payload", "--drain")

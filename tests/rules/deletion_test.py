@@ -5,8 +5,8 @@ import re
 import subprocess
 import unittest
 
-from rules_test import OnStore
-from testkit import PATIENCE, WAYBILL, Session, eventually, sql
+from tests.rules.rules_test import OnStore
+from tests.support.testkit import PATIENCE, WAYBILL, Session, eventually, sql
 
 
 class Case(OnStore):

@@ -6,23 +6,11 @@ import os
 import re
 import shlex
 import subprocess
-import sys
 import unittest
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (  # noqa: E402
-    TOOLS,
-    WAYBILL,
-    Receiver,
-    changed,
-    eventually,
-    new_folder,
-    sql,
-    unique_name,
-    waybill,
-)
+from tests import ROOT
+from tests.support.testkit import WAYBILL, Receiver, changed, eventually, new_folder, sql, unique_name, waybill
 
 
 class OnStore(unittest.TestCase):
@@ -189,7 +177,7 @@ class OnSqlite(OnStore, OnEveryStore):
             self.assertIn("purge-after is shorter than archive-after (7d and 30d)", refusal)
 
     def test_the_manual_has_each_value_of_both_presets(self):
-        page = (TOOLS.parent / "docs/concepts/rules.md").read_text()
+        page = (ROOT / "docs/concepts/rules.md").read_text()
         rows = re.findall(r"^\| `([\w-]+)` \| ([^|]*) \| ([^|]*) \| ([^|]*) \| [^|]+ \|$", page, re.MULTILINE)
         for column, preset in ((2, "production"), (3, "device")):
             self.new_store()

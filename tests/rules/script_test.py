@@ -5,8 +5,8 @@ import os
 import re
 import unittest
 
-import upgrade_test
-from testkit import Session, changed, sql, unique_name
+from tests.rules import upgrade_test
+from tests.support.testkit import Session, changed, sql, unique_name
 
 ZONES = ["", "time_zone=UTC", "time_zone=%2B08:00", "time_zone=America/New_York"]
 OUTBOX = "biz_outbox_event"

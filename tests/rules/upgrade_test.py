@@ -10,8 +10,8 @@ import re
 import unittest
 from dataclasses import dataclass, replace
 
-from rules_test import OnStore
-from testkit import Session, changed, sql, unique_name
+from tests.rules.rules_test import OnStore
+from tests.support.testkit import Session, changed, sql, unique_name
 
 FIRST_PRESET = {"order": "aggregate", "dead-head": "block", "purge-after": "7d", "retry": "10s,10m,6h,3d",
                 "retry_on": "4xx", "on-failing": "wait", "write-once": "yes", "batch": "100..1000", "pipeline": "yes",

@@ -10,8 +10,8 @@ import subprocess
 import unittest
 import warnings
 
-from server import PATIENCE, WAYBILL, Server, free_port, stop
-from world import World, event, eventually
+from tests.serve.server import PATIENCE, WAYBILL, Server, free_port, stop
+from tests.serve.world import World, event, eventually
 
 TOKEN = "0123456789abcdef#and-the-rest"
 STRANGER = 61001

@@ -8,9 +8,9 @@ import subprocess
 import threading
 import unittest
 
-from running import has
-from server import PATIENCE, WAYBILL, Shop, mysql_servers, stop
-from world import World, event, eventually
+from tests.serve.running import has
+from tests.serve.server import PATIENCE, WAYBILL, Shop, mysql_servers, stop
+from tests.serve.world import World, event, eventually
 
 
 class Backup(unittest.TestCase):

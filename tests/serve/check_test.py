@@ -6,8 +6,8 @@ import socket
 import sqlite3
 import unittest
 
-from running import AS_BEFORE, STORE, DaemonTest, has
-from server import free_port
+from tests.serve.running import AS_BEFORE, STORE, DaemonTest, has
+from tests.serve.server import free_port
 
 OUT = 'to = "stdout:"\n'
 

@@ -9,11 +9,10 @@ import time
 import unittest
 from datetime import datetime, timedelta, timezone
 
-from running import has
-from server import stop
-from world import World, event, eventually
-
-from interop.wrong_clock import LIBRARY, wrong_clock  # isort: skip
+from tests.interop.wrong_clock import LIBRARY, wrong_clock  # isort: skip
+from tests.serve.running import has
+from tests.serve.server import stop
+from tests.serve.world import World, event, eventually
 
 TEN_YEARS = 3650 * 86400
 # Notes each event, and holds it while the file `hold` is there.

@@ -10,11 +10,10 @@ import subprocess
 import time
 import unittest
 
-from running import has
-from server import PATIENCE, WAYBILL, Receiver, Reply, Shop, mysql_servers, stop
-from world import World, event, eventually
-
-from interop.wrong_clock import wrong_clock  # isort: skip
+from tests.interop.wrong_clock import wrong_clock  # isort: skip
+from tests.serve.running import has
+from tests.serve.server import PATIENCE, WAYBILL, Receiver, Reply, Shop, mysql_servers, stop
+from tests.serve.world import World, event, eventually
 
 
 class Controlled(unittest.TestCase):

@@ -17,8 +17,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from server import WAYBILL, stop
-from world import World, event, eventually
+from tests.serve.server import WAYBILL, stop
+from tests.serve.world import World, event, eventually
 
 # The common patience would let a server pass that makes no room, since a silent upload is closed after 30 seconds.
 BEFORE_THE_CROWD_IS_CLOSED = 25

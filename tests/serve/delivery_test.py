@@ -10,7 +10,8 @@ import time
 import unittest
 from contextlib import closing
 
-from server import TESTS, WAYBILL, Receiver, World, event, eventually, stop
+from tests import ROOT
+from tests.serve.server import WAYBILL, Receiver, World, event, eventually, stop
 
 
 class Endpoints(Receiver):
@@ -124,7 +125,7 @@ class Delivery(unittest.TestCase):
         return wait / 1e6
 
     def test_the_documented_webhook_setup_makes_no_event_dead_during_an_hour_of_http_errors(self):
-        manual = (TESTS.parent / "docs/reference/http.md").read_text().replace("\\\n", "")
+        manual = (ROOT / "docs/reference/http.md").read_text().replace("\\\n", "")
         line = re.findall(r"^\$ waybill relay --store sqlite:hooks.db (.*)", manual, re.MULTILINE)[0]
         words = shlex.split(line.replace(":9000", f":{self.receiver.port}"))
         (self.world.folder / "webhook.secret").write_text("whsec_" + "A" * 32)

@@ -2,7 +2,7 @@
 
 import unittest
 
-from world import World, event
+from tests.serve.world import World, event
 
 ALL = "/api/v1/subscriptions"
 ONE = ALL + "/{name}"

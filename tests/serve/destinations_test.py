@@ -3,8 +3,8 @@
 import subprocess
 import unittest
 
-from server import WAYBILL, Receiver
-from world import World, event, eventually
+from tests.serve.server import WAYBILL, Receiver
+from tests.serve.world import World, event, eventually
 
 
 class Destinations(unittest.TestCase):

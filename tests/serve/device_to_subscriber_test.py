@@ -10,7 +10,7 @@ import time
 import unittest
 from collections import defaultdict
 
-from server import WAYBILL, Shop, World, event, eventually, free_port, mysql_servers, rounds
+from tests.serve.server import WAYBILL, Shop, World, event, eventually, free_port, mysql_servers, rounds
 
 TOKEN = "device-7-0123456789abcdef"
 KILLS_OF_EACH = min(4, rounds(4))  # fewer than an event's attempts: a lease that ran out counts as one

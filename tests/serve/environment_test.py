@@ -6,8 +6,9 @@ import re
 import subprocess
 import unittest
 
-from running import DaemonTest
-from server import PATIENCE, TESTS, WAYBILL, event
+from tests import ROOT
+from tests.serve.running import DaemonTest
+from tests.serve.server import PATIENCE, WAYBILL, event
 
 
 class Environment(DaemonTest):
@@ -73,7 +74,7 @@ class Environment(DaemonTest):
         common = set().union(*(flags.get(verb, ()) for verb in ("relay", "work", "serve", "consume")))
         self.assertEqual(common & {f"{verb}-{flag}" for verb in verbs for flag in flags[verb]}, set())
         for name in ("Dockerfile", "compose.yaml"):
-            text = (TESTS.parent / "tools" / "packaging" / "container" / name).read_text()
+            text = (ROOT / "tools" / "packaging" / "container" / name).read_text()
             used = {one.lower().replace("_", "-") for one in re.findall(r"\bWAYBILL_(\w+)", text)}
             self.assertEqual(used - common - {"mysql-password"}, set())
 

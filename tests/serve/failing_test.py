@@ -6,10 +6,10 @@ import threading
 import time
 import unittest
 
-from server import WAYBILL, Receiver, Reply
-from testkit import sql
-from testkit.prometheus import get
-from world import World, event, eventually
+from tests.serve.server import WAYBILL, Receiver, Reply
+from tests.serve.world import World, event, eventually
+from tests.support.testkit import sql
+from tests.support.testkit.prometheus import get
 
 STORE = "sqlite:events.db"
 

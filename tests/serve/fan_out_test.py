@@ -10,9 +10,9 @@ import unittest
 from collections import Counter, defaultdict
 from urllib.parse import urlsplit
 
-from running import DaemonTest, has
-from server import PATIENCE, WAYBILL, Receiver, event, eventually
-from testkit import Session, changed
+from tests.serve.running import DaemonTest, has
+from tests.serve.server import PATIENCE, WAYBILL, Receiver, event, eventually
+from tests.support.testkit import Session, changed
 
 LOOPBACK = ("--allow-destination", "http://127.0.0.1:*")
 

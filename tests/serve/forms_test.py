@@ -9,7 +9,7 @@ import subprocess
 import unittest
 import zlib
 
-from server import PATH, PATIENCE, WAYBILL, Receiver, Server, Shop, World, event, mysql_servers
+from tests.serve.server import PATH, PATIENCE, WAYBILL, Receiver, Server, Shop, World, event, mysql_servers
 
 ONE = "application/cloudevents+json"
 ODD = r'{"name":"Hi \ud83d","\udc00":[1e400,-' + "9" * 400 + "]}"

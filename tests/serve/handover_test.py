@@ -5,8 +5,8 @@ import subprocess
 import time
 import unittest
 
-from server import WAYBILL, Receiver
-from world import World, event, eventually
+from tests.serve.server import WAYBILL, Receiver
+from tests.serve.world import World, event, eventually
 
 ALLOWED = ("--allow-destination", "exec:false", "--allow-destination", "stdout:")
 

@@ -3,8 +3,8 @@
 import json
 import unittest
 
-from server import WAYBILL
-from world import World, event, eventually
+from tests.serve.server import WAYBILL
+from tests.serve.world import World, event, eventually
 
 HANG = "exec:sh hang?timeout=5m"
 

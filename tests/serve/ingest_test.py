@@ -6,7 +6,7 @@ import sqlite3
 import threading
 import unittest
 
-from server import JSON, Line, Server, Shop, World, event, eventually, mysql_servers
+from tests.serve.server import JSON, Line, Server, Shop, World, event, eventually, mysql_servers
 
 NDJSON = "application/x-ndjson"
 CLOUDEVENT = "application/cloudevents+json"

@@ -15,7 +15,7 @@ import sqlite3
 import subprocess
 import unittest
 
-from server import PATIENCE, WAYBILL, Server, World, event, eventually
+from tests.serve.server import PATIENCE, WAYBILL, Server, World, event, eventually
 
 SEED = int(os.environ.get("WAYBILL_TEST_SEED", "1"))
 COLUMNS = ["event_no", "aggregate_type", "aggregate_id", "event_type", "event_payload", "topic"]

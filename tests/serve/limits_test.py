@@ -5,8 +5,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from running import DaemonTest, has
-from server import WAYBILL, event, eventually
+from tests.serve.running import DaemonTest, has
+from tests.serve.server import WAYBILL, event, eventually
 
 JOB = '[[route]]\nto = "exec:./job"\n'
 

@@ -3,8 +3,8 @@
 import json
 import unittest
 
-from server import Receiver
-from world import World, event, eventually
+from tests.serve.server import Receiver
+from tests.serve.world import World, event, eventually
 
 ALL = "/api/v1/subscriptions"
 

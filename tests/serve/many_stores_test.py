@@ -12,8 +12,9 @@ import unittest
 import urllib.error
 import urllib.request
 
-from running import AS_BEFORE, DaemonTest, has
-from server import PATIENCE, TESTS, WAYBILL, Receiver, event, eventually
+from tests import ROOT
+from tests.serve.running import AS_BEFORE, DaemonTest, has
+from tests.serve.server import PATIENCE, WAYBILL, Receiver, event, eventually
 
 STDOUT = '[[route]]\nto = "stdout:"\n'
 LISTEN = '[relay]\nlisten = "0"\npoll = "100ms"\n'
@@ -326,7 +327,7 @@ class Outages(StoresTest):
         self.assertNotIn("hunter2", self.read("log"))
 
     def mariadb(self, *words, check=True):
-        return subprocess.run([TESTS.parent / "tools" / "mysql-server", *words, self.folder / "mariadb"],
+        return subprocess.run([ROOT / "tools" / "mysql-server", *words, self.folder / "mariadb"],
                               capture_output=True, text=True, timeout=2 * PATIENCE, check=check).stdout.strip()
 
     def test_a_database_down_at_startup_or_later_blocks_no_other_store_and_is_served_when_it_is_back(self):

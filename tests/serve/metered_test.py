@@ -7,9 +7,9 @@ import unittest
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
-from server import Line, Server, World, event
-from testkit import Receiver, Reply
-from testkit.receiver import Request
+from tests.serve.server import Line, Server, World, event
+from tests.support.testkit import Receiver, Reply
+from tests.support.testkit.receiver import Request
 
 CENTRAL = "sqlite:central.db"
 GZIP = "mode=batch&compression=gzip"

@@ -4,7 +4,7 @@ import json
 import sqlite3
 import unittest
 
-from world import TOKENS, World, event
+from tests.serve.world import TOKENS, World, event
 
 
 class OperateTest(unittest.TestCase):

@@ -4,8 +4,8 @@ import json
 import subprocess
 import unittest
 
-from running import DaemonTest
-from server import WAYBILL, Receiver, event, eventually
+from tests.serve.running import DaemonTest
+from tests.serve.server import WAYBILL, Receiver, event, eventually
 
 POLICY = 'breaker = "50ms"\npause_after = "500ms"\n'
 NOTICES = '[[route]]\nmatch = "waybill.*"\nto = "stdout:"\n'

@@ -3,12 +3,13 @@
 import base64
 import unittest
 
-from server import TESTS, free_port
-from blocks import read_blocks
-from world import TOKENS, World, event
+from tests import ROOT
+from tests.readme.blocks import read_blocks
+from tests.serve.server import free_port
+from tests.serve.world import TOKENS, World, event
 
 SITE = "ops.example.com"
-LOCATION, PASSWORD = (block.text for block in read_blocks(TESTS.parent / "docs/reference/serve.md")
+LOCATION, PASSWORD = (block.text for block in read_blocks(ROOT / "docs/reference/serve.md")
                       if block.language == "nginx")
 BASIC = {"Authorization": "Basic " + base64.b64encode(b"anna:sesame").decode()}
 

@@ -5,7 +5,7 @@ import threading
 import time
 import unittest
 
-from world import World, event, eventually
+from tests.serve.world import World, event, eventually
 
 
 def make_varied(folder):

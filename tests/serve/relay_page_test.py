@@ -6,8 +6,8 @@ import re
 import socket
 import unittest
 
-from server import WAYBILL
-from world import World, event, eventually
+from tests.serve.server import WAYBILL
+from tests.serve.world import World, event, eventually
 
 TOKEN = "an-operator's-token"
 

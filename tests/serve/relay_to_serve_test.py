@@ -4,7 +4,7 @@ import json
 import sqlite3
 import unittest
 
-from server import Server, World, event, eventually, stop
+from tests.serve.server import Server, World, event, eventually, stop
 
 CENTRAL = "sqlite:central.db?busy_timeout=100ms"
 MODES = ("binary", "structured", "batch")

@@ -6,7 +6,7 @@ import socket
 import subprocess
 import unittest
 
-from server import PATIENCE, WAYBILL, World, event, eventually
+from tests.serve.server import PATIENCE, WAYBILL, World, event, eventually
 
 STORE = 'store = "sqlite:events.db"\n'
 AS_BEFORE = "all goes on as before"

@@ -10,8 +10,8 @@ import string
 import unittest
 import uuid
 
-import server
-from world import World, event
+from tests.serve import server
+from tests.serve.world import World, event
 
 TOPICS = ["order.paid", "Order.Placed", "order_x", "100%", "a*b", "a\\b", "größe.ü", "other"]
 PATTERNS = ["order.", "ORDER", "*.p?id", "order_", "%", "100%", "a\\", "gr??e.?", "other, 100", "*", "*d", "order.pl…"]

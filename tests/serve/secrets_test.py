@@ -7,15 +7,13 @@ import socket
 import socketserver
 import sqlite3
 import subprocess
-import sys
 import threading
 import unittest
 import urllib.request
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, WAYBILL, eventually, new_folder, run, waybill  # noqa: E402
-from testkit.certificates import new_certificate  # noqa: E402
+from tests.support.testkit import PATIENCE, WAYBILL, eventually, new_folder, run, waybill
+from tests.support.testkit.certificates import new_certificate
 
 TOKEN = "s3cr3t"  # Nothing but its place tells it from a name.
 EVENT = {"event_no": "E1", "aggregate_type": "ORDER", "aggregate_id": "1", "event_type": "PAID", "event_payload": {}}

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from server import PATH, PATIENCE, WAYBILL, Server, Shop, World, event, mysql_servers, stop
+from tests.serve.server import PATH, PATIENCE, WAYBILL, Server, Shop, World, event, mysql_servers, stop
 
 ONE = "application/cloudevents+json"
 BATCH = "application/cloudevents-batch+json"

@@ -6,17 +6,12 @@ import json
 import os
 import re
 import socket
-import sys
 import threading
-from pathlib import Path
 from urllib.parse import urlsplit
 
-TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS), str(TESTS / "readme"), str(TESTS / "support")]
-
-from interop.world import WAYBILL, ConnectProxy, World, event, free_port, stop  # noqa: E402,F401
-from shops import Shop  # noqa: E402,F401
-from testkit import PATIENCE, Receiver, Reply, eventually, rounds  # noqa: E402,F401
+from tests.interop.world import WAYBILL, ConnectProxy, World, event, free_port, stop  # noqa: F401
+from tests.readme.shops import Shop  # noqa: F401
+from tests.support.testkit import PATIENCE, Receiver, Reply, eventually, rounds  # noqa: F401
 
 PATH = "/api/v1/events"
 JSON = "application/json"

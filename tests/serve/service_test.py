@@ -13,10 +13,11 @@ import time
 import unittest
 from pathlib import Path
 
-from running import AS_BEFORE, DaemonTest, has
-from server import PATH, PATIENCE, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers
+from tests import ROOT
+from tests.serve.running import AS_BEFORE, DaemonTest, has
+from tests.serve.server import PATH, PATIENCE, WAYBILL, Server, Shop, World, event, eventually, free_port, mysql_servers
 
-PACKAGING = Path(__file__).resolve().parents[2] / "tools" / "packaging"
+PACKAGING = ROOT / "tools" / "packaging"
 UNITS = PACKAGING / "systemd"
 OUT = 'to = "stdout:"\n'
 SLOW = 'to = ["slow=exec:./slow?timeout=5m", "stdout:"]\nlease = "10m"\n'

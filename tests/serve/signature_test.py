@@ -7,7 +7,7 @@ import subprocess
 import time
 import unittest
 
-from server import Receiver, World, event
+from tests.serve.server import Receiver, World, event
 
 # PKCS #8 of an ed25519 key, up to its seed (RFC 8410).
 PRIVATE_KEY = bytes.fromhex("302e020100300506032b657004220420")

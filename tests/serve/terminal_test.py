@@ -12,8 +12,8 @@ import time
 import unittest
 from pathlib import Path
 
-from running import has
-from server import PATIENCE, WAYBILL, Receiver, Reply, World, event, eventually
+from tests.serve.running import has
+from tests.serve.server import PATIENCE, WAYBILL, Receiver, Reply, World, event, eventually
 
 RELAY = (WAYBILL, "relay", "--store", "sqlite:events.db")
 COMPLETED = [("rel", "relay"), ("help stat", "stats"), ("relay --ord", "--order"), ("relay --order ag", "aggregate"),

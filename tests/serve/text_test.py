@@ -13,8 +13,9 @@ import unittest
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
-from server import (PATIENCE, TESTS, WAYBILL, Receiver, Reply, Server, Shop, World, event, eventually,
-                    free_port, mysql_servers, stop)
+from tests import ROOT
+from tests.serve.server import (PATIENCE, WAYBILL, Receiver, Reply, Server, Shop, World, event, eventually, free_port,
+                                mysql_servers, stop)
 
 AWKWARD = ["a", "A", "a ", " a", "[a]", "[a,A]", "{}", "%%", ".", "..", "-1", "--all", "--", "it's", 'a"b', "a\\",
            "\\'; SELECT 1; -- ", "$(touch ran)", "`touch ran`", "a;touch ran", "*", "~", "!!", "a/../b?c=d&e#f", "%2E+",
@@ -62,7 +63,7 @@ class Copies(InWorld):
         self.assertNotRegex(log + self.world.waybill("list", store=store).stdout, STEERING)
         server = Server(self.world, store=store)
         for script in ("dom.js", "events/copies.js"):
-            shutil.copy(TESTS.parent / "tools/waybill/dashboard" / script, self.world.folder)
+            shutil.copy(ROOT / "tools/waybill/dashboard" / script, self.world.folder)
         (self.world.folder / "package.json").write_text('{"type":"module"}')
         sql, curl, show = zip(
             *json.loads(self.output("node", "--input-type=module", "-e", COPY, json.dumps([numbers, server.url]))),

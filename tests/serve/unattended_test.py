@@ -8,8 +8,8 @@ import time
 import unittest
 from typing import Any
 
-from server import WAYBILL, stop
-from world import PATIENCE, World, event, eventually
+from tests.serve.server import WAYBILL, stop
+from tests.serve.world import PATIENCE, World, event, eventually
 
 DROPS = "on_full=drop_oldest&drop_order=debug.*,*,alarm"
 CLAIMING = ("--write-once=false",)

@@ -5,9 +5,9 @@ import sqlite3
 import time
 import unittest
 
-from running import DaemonTest
-from server import PATIENCE
-from world import event, eventually
+from tests.serve.running import DaemonTest
+from tests.serve.server import PATIENCE
+from tests.serve.world import event, eventually
 
 DAY = 86_400_000_000
 

@@ -7,9 +7,9 @@ import re
 import subprocess
 import unittest
 
-from running import has
-from server import PATIENCE, WAYBILL
-from world import World, event
+from tests.serve.running import has
+from tests.serve.server import PATIENCE, WAYBILL
+from tests.serve.world import World, event
 
 
 class UsageTest(unittest.TestCase):

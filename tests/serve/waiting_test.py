@@ -5,9 +5,9 @@ import sqlite3
 import unittest
 from contextlib import closing
 
-from server import WAYBILL, Receiver, free_port
-from testkit import run
-from world import World, event, eventually
+from tests.serve.server import WAYBILL, Receiver, free_port
+from tests.serve.world import World, event, eventually
+from tests.support.testkit import run
 
 STORE = "sqlite:events.db"
 

@@ -6,9 +6,9 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from running import DaemonTest
-from server import WAYBILL, event, eventually
-from testkit.prometheus import get, samples
+from tests.serve.running import DaemonTest
+from tests.serve.server import WAYBILL, event, eventually
+from tests.support.testkit.prometheus import get, samples
 
 DEVICE = "sqlite:device.db?profile=device"
 

@@ -2,9 +2,9 @@
 
 import unittest
 
-from manage_test import OWN_SECRET, Case
-from server import Receiver
-from world import event, eventually
+from tests.serve.manage_test import OWN_SECRET, Case
+from tests.serve.server import Receiver
+from tests.serve.world import event, eventually
 
 ALL = "/api/v1/subscriptions"
 

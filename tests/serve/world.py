@@ -5,8 +5,8 @@ import json
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-import server
-from server import PATIENCE, event, eventually  # noqa: F401
+from tests.serve import server
+from tests.serve.server import PATIENCE, event, eventually  # noqa: F401
 
 TOKENS = {role: f"{role}-token-of-the-test" for role in ("read", "ingest", "operate", "manage")}
 

@@ -7,9 +7,9 @@ import sqlite3
 import threading
 import unittest
 
-from server import WAYBILL, Receiver, stop
-from testkit import run
-from world import World, event, eventually
+from tests.serve.server import WAYBILL, Receiver, stop
+from tests.serve.world import World, event, eventually
+from tests.support.testkit import run
 
 SENT = 1_600_000_000_000_000  # microseconds
 

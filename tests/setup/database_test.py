@@ -2,15 +2,12 @@
 
 import contextlib
 import json
-import sys
 import unittest
-from pathlib import Path
 from urllib.parse import urlsplit
 
-from newcomer import DEBEZIUM, EVENT, LOCAL_MESSAGES, LOG_OPTIONS, Newcomer, Server, changed, sql, unique_name
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "products"))
-import products  # noqa: E402
+from tests.products import products
+from tests.setup.newcomer import (DEBEZIUM, EVENT, LOCAL_MESSAGES, LOG_OPTIONS, Newcomer, Server, changed, sql,
+                                  unique_name)
 
 PAYLOAD = {"cents": 5}
 APPLICATIONS_OUTBOX = """CREATE TABLE biz_outbox_event (

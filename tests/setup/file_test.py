@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from newcomer import EVENT, WAYBILL, Newcomer, Receiver, eventually
+from tests.setup.newcomer import EVENT, WAYBILL, Newcomer, Receiver, eventually
 
 STORE = "sqlite:a.db"
 SETUP = ("setup", "--store", STORE, "--to", "stdout:")

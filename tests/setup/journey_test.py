@@ -5,7 +5,7 @@ import shlex
 import subprocess
 import unittest
 
-from newcomer import TOOLS, WAYBILL, Newcomer, Receiver, Server, eventually, new_folder, run, sql
+from tests.setup.newcomer import TOOLS, WAYBILL, Newcomer, Receiver, Server, eventually, new_folder, run, sql
 
 BROKER_SERVER = TOOLS / "broker-server"
 INSERT = """INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source,

@@ -5,7 +5,7 @@ import re
 import subprocess
 import unittest
 
-from newcomer import EVENT, WAYBILL, Newcomer, eventually
+from tests.setup.newcomer import EVENT, WAYBILL, Newcomer, eventually
 
 STORE = ("--store", "sqlite:a.db")
 

@@ -5,25 +5,11 @@ import json
 import os
 import shlex
 import socket
-import sys
 import tomllib
 import unittest
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import (  # noqa: E402
-    LOG_OPTIONS,
-    TOOLS,
-    WAYBILL,
-    Receiver,
-    Server,
-    changed,
-    eventually,
-    new_folder,
-    run,
-    sql,
-    unique_name,
-)
+from tests.support.testkit import (LOG_OPTIONS, TOOLS, WAYBILL, Receiver, Server, changed, eventually, new_folder, run,
+                                   sql, unique_name)
 
 __all__ = ["DEBEZIUM", "EVENT", "LOCAL_MESSAGES", "LOG_OPTIONS", "TOOLS", "WAYBILL", "Newcomer", "Receiver", "Server",
            "changed", "eventually", "new_folder", "run", "sql", "unique_name"]

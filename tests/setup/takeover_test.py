@@ -6,7 +6,8 @@ import json
 import unittest
 from urllib.parse import parse_qsl, urlsplit
 
-from newcomer import DEBEZIUM, LOG_OPTIONS, TOOLS, Newcomer, Server, changed, new_folder, run, sql, unique_name
+from tests.setup.newcomer import (DEBEZIUM, LOG_OPTIONS, TOOLS, Newcomer, Server, changed, new_folder, run, sql,
+                                  unique_name)
 
 
 class Shop(Newcomer):

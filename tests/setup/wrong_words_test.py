@@ -2,7 +2,7 @@
 
 import unittest
 
-from newcomer import EVENT, Newcomer, Receiver
+from tests.setup.newcomer import EVENT, Newcomer, Receiver
 
 STORE = ("--store", "sqlite:a.db")
 

@@ -1,17 +1,13 @@
 """The checks of the promise. Each is a function of the ledger alone, and yields a text and maybe an event's number."""
 
 import math
-import sys
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from datetime import datetime
-from pathlib import Path
 
-from ledger import OLDER, OPTIONAL, OWED, RESUMED
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import Delivery, Judge  # noqa: E402
+from tests.soak.ledger import OLDER, OPTIONAL, OWED, RESUMED
+from tests.support.testkit import Delivery, Judge
 
 QUEUED_WITHIN = 3  # On a busy machine, a relay may take so many seconds to find an event with a low id.
 NO_OBSTACLES = {"queued", "partition", "rate"}

@@ -5,23 +5,10 @@ import math
 import unittest
 from dataclasses import replace
 
-from audit import audit, check_tells, none_repeated, story
-from gauges import MIB, Gauges
-from ledger import (
-    PAUSED,
-    RESUMED,
-    Arrival,
-    Cause,
-    Deadline,
-    Destination,
-    Event,
-    Inquiry,
-    Ledger,
-    Outage,
-    Pause,
-    Probe,
-    Replay,
-)
+from tests.soak.audit import audit, check_tells, none_repeated, story
+from tests.soak.gauges import MIB, Gauges
+from tests.soak.ledger import (PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Event, Inquiry, Ledger, Outage,
+                               Pause, Probe, Replay)
 
 ROUTE, ALL = Destination("a", "route"), Destination("a", "all", adding=1, added=2)
 

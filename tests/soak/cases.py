@@ -3,7 +3,7 @@
 import itertools
 import random
 
-from factors import FACTORS, INFEASIBLE, PREFERRED
+from tests.soak.factors import FACTORS, INFEASIBLE, PREFERRED
 
 VALUES = [values.split() for values in FACTORS.values()]
 EXCLUDED = {frozenset(pair): reason for ones, others, reason in INFEASIBLE

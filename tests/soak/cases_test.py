@@ -3,14 +3,14 @@
 import itertools
 import unittest
 
-from cases import EXCLUDED, VALUES, case_of, covering_cases, fits, name_of
-from factors import EXISTING_TABLES, FACTORS, INFEASIBLE, LONG_CASES, PREFERRED
-from incidents import INCIDENTS
-from logs import LOGS
-from producers import STYLES
-from receivers import RECEIVERS
-from stores import ZONES
-from tables import EXISTING
+from tests.soak.cases import EXCLUDED, VALUES, case_of, covering_cases, fits, name_of
+from tests.soak.factors import EXISTING_TABLES, FACTORS, INFEASIBLE, LONG_CASES, PREFERRED
+from tests.soak.incidents import INCIDENTS
+from tests.soak.logs import LOGS
+from tests.soak.producers import STYLES
+from tests.soak.receivers import RECEIVERS
+from tests.soak.stores import ZONES
+from tests.soak.tables import EXISTING
 
 ALL = [value for values in VALUES for value in values]
 SETS = {seed: covering_cases(seed) for seed in (1, 2)}

@@ -6,8 +6,8 @@ import re
 from contextlib import closing
 from dataclasses import dataclass
 
-from processes import PATIENCE, Process
-from testkit.prometheus import get, series_of, test_alerts
+from tests.soak.processes import PATIENCE, Process
+from tests.support.testkit.prometheus import get, series_of, test_alerts
 
 AGE = "2s"  # the threshold that `check` is given
 AGES = "waybill_backlog_age_seconds", "waybill_subscription_backlog_age_seconds"

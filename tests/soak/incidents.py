@@ -6,12 +6,12 @@ import signal
 import time
 from contextlib import ExitStack, contextmanager
 
-from health import Place, Views
-from ledger import PAUSED, RESUMED, Event, Outage, Pause, Replay, announcement_number
-from processes import BATCH, PATIENCE, PAUSE_AFTER, Process
-from producers import Producer, mark
-from receivers import HttpReceiver, allow_unleased_probes
-from timeouts import change_timeouts
+from tests.soak.health import Place, Views
+from tests.soak.ledger import PAUSED, RESUMED, Event, Outage, Pause, Replay, announcement_number
+from tests.soak.processes import BATCH, PATIENCE, PAUSE_AFTER, Process
+from tests.soak.producers import Producer, mark
+from tests.soak.receivers import HttpReceiver, allow_unleased_probes
+from tests.soak.timeouts import change_timeouts
 
 HOUR = 3600
 BLAMING_THE_ENDPOINT = 301, 401, 410, 429  # HTTP statuses that pause an endpoint and cost no attempt

@@ -4,10 +4,10 @@ import math
 import time
 from contextlib import contextmanager, suppress
 
-from processes import PATIENCE
-from producers import Producer, mark
-from sources import Reader
-from stores import ERRORS, ON_SERVERS, Store
+from tests.soak.processes import PATIENCE
+from tests.soak.producers import Producer, mark
+from tests.soak.sources import Reader
+from tests.soak.stores import ERRORS, ON_SERVERS, Store
 
 # These values of the factor "source" are logs. Each has its kind of server, and the options that give it a log.
 LOGS = {"postgres-log": ("postgres", ["--wal-level=logical", "--max-replication-slots=100", "--max-wal-senders=100"]),

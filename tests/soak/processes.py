@@ -5,14 +5,11 @@ import math
 import os
 import signal
 import subprocess
-import sys
 import threading
 from pathlib import Path
 
-from factors import HEALTH
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, SLOWNESS, Receiver, Reply, WaitedInVain, eventually  # noqa: E402,F401
+from tests.soak.factors import HEALTH
+from tests.support.testkit import PATIENCE, SLOWNESS, Receiver, Reply, WaitedInVain, eventually  # noqa: F401
 
 BATCH = 5
 WORKERS = 3

@@ -11,9 +11,9 @@ import threading
 import time
 from collections import Counter
 
-from ledger import Event
-from processes import PATIENCE
-from stores import ERRORS
+from tests.soak.ledger import Event
+from tests.soak.processes import PATIENCE
+from tests.soak.stores import ERRORS
 
 AGGREGATES = 4
 MOST_UNDER_WAY = 30

@@ -11,8 +11,8 @@ import socket
 import threading
 import time
 
-from ledger import Cause
-from processes import SLOWNESS, Process, Receiver, Reply
+from tests.soak.ledger import Cause
+from tests.soak.processes import SLOWNESS, Process, Receiver, Reply
 
 # Whether a receiver that fails in this way keeps the events, and its answer. None closes the connection.
 FAILURES = {"error": (False, 500), "unavailable": (False, 503), "throttled": (False, 429),

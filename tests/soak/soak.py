@@ -17,14 +17,14 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack
 from pathlib import Path
 
-import audit
-from cases import VALUES, case_of, covering_cases, name_of
-from factors import FACTORS, LONG_CASES
-from logs import LOGS
-from processes import EMBEDDED, Abandoned
-from stores import ON_SERVERS
-from testkit import NO_SYNC_OPTIONS, Server, kind_of
-from trial import Trial
+from tests.soak import audit
+from tests.soak.cases import VALUES, case_of, covering_cases, name_of
+from tests.soak.factors import FACTORS, LONG_CASES
+from tests.soak.logs import LOGS
+from tests.soak.processes import EMBEDDED, Abandoned
+from tests.soak.stores import ON_SERVERS
+from tests.soak.trial import Trial
+from tests.support.testkit import NO_SYNC_OPTIONS, Server, kind_of
 
 SERVERS = set(ON_SERVERS)
 EXPLANATION = "The factors and their values, of which the first is the default:\n" + "".join(

@@ -8,8 +8,8 @@ import threading
 import time
 from contextlib import contextmanager, suppress
 
-from processes import PATIENCE, Process
-from producers import Producer
+from tests.soak.processes import PATIENCE, Process
+from tests.soak.producers import Producer
 
 CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK, PINGREQ, PINGRESP, DISCONNECT = 1, 2, 3, 4, 8, 9, 12, 13, 14
 AT_LEAST_ONCE, AGAIN = 2, 8  # These are flags of a PUBLISH.

@@ -4,22 +4,18 @@ import json
 import os
 import sqlite3
 import subprocess
-import sys
 import time
 import uuid
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta, timezone
-from pathlib import Path
 from zoneinfo import ZoneInfo
 
 import psycopg2
 import pymysql
-from tables import ATTEMPTS, EXISTING, FEW_ATTEMPTS
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "tools/clients/python/src"))
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-import waybill  # noqa: E402
-from testkit import Session, changed, connect, eventually  # noqa: E402
+from tests.soak.tables import ATTEMPTS, EXISTING, FEW_ATTEMPTS
+from tests.support.testkit import Session, changed, connect, eventually
+from tools.clients.python.src import waybill
 
 # InternalError is what a session that is killed during its handshake raises.
 ERRORS = (sqlite3.OperationalError, pymysql.OperationalError, pymysql.InterfaceError, pymysql.InternalError,

@@ -3,7 +3,7 @@
 import math
 import time
 
-from stores import waybill
+from tests.soak.stores import waybill
 
 ROUNDS = 3
 EVENTS = 8

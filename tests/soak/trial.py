@@ -6,42 +6,28 @@ import os
 import random
 import re
 import subprocess
-import sys
 import threading
 import time
 import traceback
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
-from pathlib import Path
 
-import audit
-from cases import fits, name_of
-from gauges import Gauges, use_of
-from incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
-from ledger import PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Inquiry, Ledger, Probe, announcement_number
-from logs import LogReader, LogWriter
-from processes import (
-    BATCH,
-    BREAKER,
-    PATIENCE,
-    RETRY,
-    SLOWNESS,
-    WORKERS,
-    Abandoned,
-    Relay,
-    WaitedInVain,
-    eventually,
-    retention_of,
-)
-from producers import STYLES, Producer
-from receivers import RECEIVERS, HttpReceiver
-from sources import Publisher, Reader
-from stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
-from tables import ATTEMPTS
-from testkit import grants_of
-
-sys.path.append(str(Path(__file__).parents[1] / "interop"))
-from wrong_clock import wrong_clock  # noqa: E402
+from tests.interop.wrong_clock import wrong_clock
+from tests.soak import audit
+from tests.soak.cases import fits, name_of
+from tests.soak.gauges import Gauges, use_of
+from tests.soak.incidents import INCIDENTS, LOSE_LEASES, NOT_IN_LONG_RUNS
+from tests.soak.ledger import (PAUSED, RESUMED, Arrival, Cause, Deadline, Destination, Inquiry, Ledger, Probe,
+                               announcement_number)
+from tests.soak.logs import LogReader, LogWriter
+from tests.soak.processes import (BATCH, BREAKER, PATIENCE, RETRY, SLOWNESS, WORKERS, Abandoned, Relay, WaitedInVain,
+                                  eventually, retention_of)
+from tests.soak.producers import STYLES, Producer
+from tests.soak.receivers import RECEIVERS, HttpReceiver
+from tests.soak.sources import Publisher, Reader
+from tests.soak.stores import MAX_EVENTS, ON_SERVERS, Sqlite, Store
+from tests.soak.tables import ATTEMPTS
+from tests.support.testkit import grants_of
 
 LONG_LEASE = 120 * max(1, SLOWNESS)  # An event that waits for this lease is late however the patience is scaled.
 AGE_WARN = 0.3

@@ -1,8 +1,8 @@
 """What the statements about an adopted table must select or change. The archive stands for that table."""
 
-from cases import (CANCELLED, DONE, FAILED, FAR, HELD, ONE, PENDING, SOME, SOME_JSON, case, counts, dead, groups, is_in,
-                   least, rows, scheduled, timed)
-from world import LATER, NOW, PAST
+from tests.sql.cases import (CANCELLED, DONE, FAILED, FAR, HELD, ONE, PENDING, SOME, SOME_JSON, case, counts, dead,
+                             groups, is_in, least, rows, scheduled, timed)
+from tests.sql.world import LATER, NOW, PAST
 
 
 def live(t):

@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
-from world import DAY, LATER, NOW, PAST, Time
+from tests.sql.world import DAY, LATER, NOW, PAST, Time
 
 PENDING, HELD, DONE, FAILED, CANCELLED = range(5)
 ONE, SOME, LIMIT = 5, [2, 3, 5, 6, 7, 8, 9, 11], 3

@@ -8,19 +8,17 @@ import os
 import re
 import sqlite3
 import subprocess
-import sys
 import tempfile
 import zlib
-from pathlib import Path
 
 import psycopg2
 import pymysql
-from world import DAY, NOW, Day, Time
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import changed, connect  # noqa: E402
+from tests import ROOT
+from tests.sql.world import DAY, NOW, Day, Time
+from tests.support.testkit import changed, connect
 
-SQL = Path(__file__).parents[2] / "sql"
+SQL = ROOT / "sql"
 EPOCH = datetime.datetime(1970, 1, 1)
 MICROSECOND = datetime.timedelta(microseconds=1)
 

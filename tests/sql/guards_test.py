@@ -6,20 +6,20 @@ import re
 import sys
 from types import SimpleNamespace
 
-import adopted_models  # noqa: F401  (it adds cases)
-import databases
-import guards
-import models
-import order_models  # noqa: F401  (it adds cases)
-import postgres_models
-import salvage_models  # noqa: F401  (it adds cases)
-import schema_models  # noqa: F401  (it adds cases)
-import subscription_models  # noqa: F401  (it adds cases)
-import time_models  # noqa: F401  (it adds cases)
-import upkeep_models  # noqa: F401  (it adds cases)
-import world
-import write_once_models  # noqa: F401  (it adds cases)
-from cases import CASES, NAMES
+from tests.sql import adopted_models  # noqa: F401  (it adds cases)
+from tests.sql import databases
+from tests.sql import guards
+from tests.sql import models
+from tests.sql import order_models  # noqa: F401  (it adds cases)
+from tests.sql import postgres_models
+from tests.sql import salvage_models  # noqa: F401  (it adds cases)
+from tests.sql import schema_models  # noqa: F401  (it adds cases)
+from tests.sql import subscription_models  # noqa: F401  (it adds cases)
+from tests.sql import time_models  # noqa: F401  (it adds cases)
+from tests.sql import upkeep_models  # noqa: F401  (it adds cases)
+from tests.sql import world
+from tests.sql import write_once_models  # noqa: F401  (it adds cases)
+from tests.sql.cases import CASES, NAMES
 
 # Every statement meets all of them: a guard that is lost has no mutant that could ask for more.
 WORLDS = {"sqlite": 400, "mysql": 150, "postgres": 100}

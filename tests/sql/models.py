@@ -2,10 +2,10 @@
 
 from collections import Counter
 
-from cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case, change,
-                   claimable, counts, dead, due, groups, holds, is_in, least, new, ours, ran_out, recent, retryable,
-                   rows, scheduled, timed, unsettled)
-from world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
+from tests.sql.cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case, change,
+                             claimable, counts, dead, due, groups, holds, is_in, least, new, ours, ran_out, recent,
+                             retryable, rows, scheduled, timed, unsettled)
+from tests.sql.world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
 
 FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
                        "SELECT id FROM biz_outbox_event WHERE %s")

@@ -1,8 +1,8 @@
 """What the statements of an ordered claim must find in an aggregate."""
 
-from cases import (FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, dead, due, holds, is_in, new, rows,
-                   scheduled, timed, unsettled)
-from world import NOW
+from tests.sql.cases import (FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, dead, due, holds, is_in, new,
+                             rows, scheduled, timed, unsettled)
+from tests.sql.world import NOW
 
 
 def run_behind(keep):

@@ -14,10 +14,12 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import psycopg2
-from refused_rows import RefusedRows
-from testkit import Session, changed
-from true_rows import TrueRows
-from writers_ids import WritersIds
+
+from tests import ROOT
+from tests.sql.refused_rows import RefusedRows
+from tests.sql.true_rows import TrueRows
+from tests.sql.writers_ids import WritersIds
+from tests.support.testkit import Session, changed
 
 COMMAND, DIALECT = sys.argv[1:3]
 OUTBOX, ARCHIVE, JOBS = "biz_outbox_event", "biz_outbox_event_archive", "biz_message_event"
@@ -286,7 +288,7 @@ class OnSqlite(Store, OnEachDatabase):
     def test_init_adds_a_default_time_to_the_inbox_of_an_earlier_release(self):
         self.waybill("init")
         self.sql("DROP TABLE biz_event_inbox")
-        self.connection.executescript((Path(__file__).parents[2] / "sql/sqlite/schema/0003_inbox.sql").read_text())
+        self.connection.executescript((ROOT / "sql/sqlite/schema/0003_inbox.sql").read_text())
         self.sql("INSERT INTO biz_event_inbox VALUES ('billing', 'E1', 7)")
         self.assertEqual(self.findings(), {})
         self.assertIn("consume_time", self.mend())

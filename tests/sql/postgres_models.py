@@ -3,13 +3,13 @@
 import re
 from dataclasses import replace
 
-from adopted_models import live, stale
-from cases import (CANCELLED, CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, counts, dead, due,
-                   is_in, least, new, ours, ran_out, retryable, rows, scheduled, timed, unsettled)
-from models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, total, waits
-from subscription_models import NEW, marked, with_marks
-from world import EARLY, NOW, PAST
-from write_once_models import SKIPPED, blockers
+from tests.sql.adopted_models import live, stale
+from tests.sql.cases import (CANCELLED, CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, counts,
+                             dead, due, is_in, least, new, ours, ran_out, retryable, rows, scheduled, timed, unsettled)
+from tests.sql.models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, total, waits
+from tests.sql.subscription_models import NEW, marked, with_marks
+from tests.sql.world import EARLY, NOW, PAST
+from tests.sql.write_once_models import SKIPPED, blockers
 
 FLOOR = {"floor": str(ONE)}
 # These ask for the server's locks and settings, which no world has.

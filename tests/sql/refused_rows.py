@@ -5,12 +5,9 @@ A database's refusals(condition) returns its ways to refuse an UPDATE, each as t
 
 import json
 import subprocess
-import sys
 import tempfile
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import eventually  # noqa: E402
+from tests.support.testkit import eventually
 
 NUMBERS = [f"E{n}" for n in range(1, 10)]
 

@@ -1,6 +1,6 @@
 """The statements that rebuild a damaged SQLite file."""
 
-from cases import case, rows
+from tests.sql.cases import case, rows
 
 SEQUENCES = "INSERT INTO sqlite_sequence VALUES ('a', 5), ('b', 5)"
 LOSSES = ("CREATE TABLE waybill_salvage_loss AS "

@@ -1,7 +1,7 @@
 """The statements that compare waybill's tables with the expected ones, and those about repeated numbers and ids."""
 
-from cases import CANCELLED, ONE, case, rows
-from world import NOW
+from tests.sql.cases import CANCELLED, ONE, case, rows
+from tests.sql.world import NOW
 
 ANOTHER = "UPDATE biz_outbox_event_archive SET event_no = 'other' WHERE id = 3"
 

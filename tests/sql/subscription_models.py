@@ -1,7 +1,8 @@
 """What the statements of subscriptions must select or change."""
 
-from cases import LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, is_in, new, rows, scheduled, unsettled
-from world import NEVER
+from tests.sql.cases import (LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, is_in, new, rows, scheduled,
+                             unsettled)
+from tests.sql.world import NEVER
 
 
 def event_id(row):

@@ -1,8 +1,8 @@
 """What the statements about units and zones must select or change."""
 
-from cases import FAILED, LIMIT, ONE, PENDING, case, is_in, rows
-from models import TESTED_ELSEWHERE
-from world import EARLY, LATER, NOW, PAST
+from tests.sql.cases import FAILED, LIMIT, ONE, PENDING, case, is_in, rows
+from tests.sql.models import TESTED_ELSEWHERE
+from tests.sql.world import EARLY, LATER, NOW, PAST
 
 case("due_in_other_units", rows(lambda e: is_in(e, PENDING, FAILED) and e.next_retry_time in (EARLY, NOW, LATER)),
      sqlite=[EARLY, EARLY, NOW, NOW, LATER, LATER + 1])

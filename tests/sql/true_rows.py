@@ -2,12 +2,9 @@
 
 import json
 import subprocess
-import sys
 import tempfile
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import Session, eventually  # noqa: E402
+from tests.support.testkit import Session, eventually
 
 BATCH = 10
 # The reference schema's statement, which names one id.

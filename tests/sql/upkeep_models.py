@@ -1,8 +1,8 @@
 """What the statements must select by which background maintenance reads a table in pages."""
 
-from adopted_models import live
-from cases import LIMIT, case, rows, unsettled
-from models import MAKES_NO_DIFFERENCE, cell, is_final
+from tests.sql.adopted_models import live
+from tests.sql.cases import LIMIT, case, rows, unsettled
+from tests.sql.models import MAKES_NO_DIFFERENCE, cell, is_final
 
 
 def rows_to_count(w):

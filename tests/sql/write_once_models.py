@@ -2,10 +2,10 @@
 
 from zlib import crc32
 
-from cases import (DONE, FAR, LIMIT, NAMES, PENDING, SOME, SOME_JSON, case, dead, due, holds, new, retryable, rows,
-                   scheduled, timed, unsettled)
-from models import FRAMES, MAKES_NO_DIFFERENCE
-from world import NOW, PAST
+from tests.sql.cases import (DONE, FAR, LIMIT, NAMES, PENDING, SOME, SOME_JSON, case, dead, due, holds, new, retryable,
+                             rows, scheduled, timed, unsettled)
+from tests.sql.models import FRAMES, MAKES_NO_DIFFERENCE
+from tests.sql.world import NOW, PAST
 
 NAMES |= {"from:complete": "publish_status = 0", "to:complete": "2", "ours": ""}
 # Both only lead to a part of an index: no time is as small as the bound, and the last guard implies the other.

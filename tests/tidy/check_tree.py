@@ -11,7 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-import rules
+from tests import ROOT
+from tests.tidy import rules
 
 # The whole tree but what is built, downloaded or hidden.
 SKIPPED = ("build", "__pycache__", "node_modules", "dist", "target")
@@ -76,7 +77,7 @@ def check_format(root, sources, memory=None):
 
 
 def main():
-    root = Path(sys.argv[1] if len(sys.argv) > 1 else Path(__file__).parents[2]).resolve()
+    root = Path(sys.argv[1] if len(sys.argv) > 1 else ROOT).resolve()
     sources = read_tree(root)
     if not any(source.is_cpp for source in sources):
         sys.exit(f"no sources under {root}")

@@ -11,7 +11,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from tests import ROOT
+
 TOOL = """#!/bin/sh
 echo "called: $0 $*"
 echo $(($(date) + 60 * $(case "$0 $*" in $SLOW) echo $MINUTES ;; *) echo 0 ;; esac))) >clock

@@ -8,9 +8,10 @@ import shutil
 import subprocess
 import sys
 import unittest
-from pathlib import Path
 
-FOLDERS = sorted(Path(__file__).resolve().parents[2].glob("*/include"))
+from tests import ROOT
+
+FOLDERS = sorted(ROOT.glob("*/include"))
 COMPILERS = {sys.argv[1], shutil.which("clang++-14") or sys.argv[1]}
 HEAD = """#include <waybill/transports/handler_relay.hpp>
 #include <waybill/typed.hpp>

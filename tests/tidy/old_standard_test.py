@@ -11,7 +11,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-FOLDERS = sorted(Path(__file__).resolve().parents[2].glob("*/include"))
+from tests import ROOT
+
+FOLDERS = sorted(ROOT.glob("*/include"))
 HEADERS = [path.relative_to(folder) for folder in FOLDERS for path in sorted(folder.rglob("*.hpp"))
            if "detail" not in path.relative_to(folder).parts]
 COMPILER = sys.argv[1]

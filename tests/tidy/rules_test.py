@@ -3,8 +3,8 @@
 
 import unittest
 
-import rules
-from rules import Source
+from tests.tidy import rules
+from tests.tidy.rules import Source
 
 
 def found(check, *sources):

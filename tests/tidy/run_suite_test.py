@@ -7,7 +7,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-RUN_SUITE = Path(__file__).parents[1] / "support/run_suite.sh"
+from tests import ROOT
+
+RUN_SUITE = ROOT / "tests/support/run_suite.sh"
 
 
 def run(script, **environment):

@@ -8,8 +8,8 @@ import unittest
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
-from stores import HOUR, OnStore
-from testkit import Session, changed
+from tests.support.testkit import Session, changed
+from tests.times.stores import HOUR, OnStore
 
 TABLES = ("biz_outbox_event", "biz_message_event")
 NOW = {"create_time": "NOW()", "update_time": "NOW()"}

@@ -7,7 +7,7 @@ import unittest
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo, available_timezones
 
-from stores import HOUR, PATIENCE, OnStore
+from tests.times.stores import HOUR, PATIENCE, OnStore
 
 UNITS = {"seconds": 1, "millis": 10**3, "micros": 10**6, "nanos": 10**9}
 SHANGHAI = ZoneInfo("Asia/Shanghai")

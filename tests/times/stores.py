@@ -3,15 +3,13 @@
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
 from datetime import datetime
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import PATIENCE, eventually  # noqa: E402
+from tests.support.testkit import PATIENCE, eventually
 
 HOUR = 3600
 JOBS = """[table]

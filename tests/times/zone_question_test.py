@@ -8,8 +8,8 @@ import sys
 import unittest
 from contextlib import ExitStack
 
-from stores import OnStore
-from testkit import LOG_OPTIONS, Server, Session, changed, unique_name
+from tests.support.testkit import LOG_OPTIONS, Server, Session, changed, unique_name
+from tests.times.stores import OnStore
 
 
 class OnServer(OnStore):

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import meters
+from tests.views import meters
 
 COMMAND, KIND = sys.argv[1:3]
 SECONDS_AGO = {"sqlite": "(strftime('%s', 'now') - ({})) * 1000000", "postgres": "now() - ({}) * interval '1 second'"}

@@ -16,10 +16,8 @@ import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 
-import meters
-
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-from testkit import PATIENCE, eventually  # noqa: E402
+from tests.support.testkit import PATIENCE, eventually
+from tests.views import meters
 
 SIZES = 3_000, 30_000  # The smaller one is larger than any sample that a view takes.
 ABOUT_ONCE = 1.25  # SQLite also reads back what it has sorted.

@@ -13,10 +13,8 @@ from collections import Counter
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
-import meters
-
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-from testkit import eventually  # noqa: E402
+from tests.support.testkit import eventually
+from tests.views import meters
 
 COMMAND, KIND = sys.argv[1:3]
 SIZES = 6_000, 60_000  # A table below 5,000 rows is always read whole.

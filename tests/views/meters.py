@@ -3,11 +3,9 @@ take in all that anybody reads."""
 
 import contextlib
 import re
-import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
-from testkit import NO_SYNC_OPTIONS, Server, Session, changed  # noqa: E402
+from tests.support.testkit import NO_SYNC_OPTIONS, Server, Session, changed
 
 
 class Sqlite:

@@ -4,10 +4,8 @@ import json
 import sys
 import unittest
 from contextlib import ExitStack
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-from testkit import NO_SYNC_OPTIONS, Server, changed, new_folder, sql, unique_name, waybill  # noqa: E402
+from tests.support.testkit import NO_SYNC_OPTIONS, Server, changed, new_folder, sql, unique_name, waybill
 
 LONG_TYPE = "com.example.order.domain.event.OrderPaymentConfirmedIntegrationEvent"
 LONG_AGO = "2020-01-01T12:00:00Z"

@@ -10,12 +10,10 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-from testkit import (LOG_OPTIONS, WAYBILL, Receiver, Server, Session, changed, eventually, new_folder,  # noqa: E402
-                     run, sql, unique_name, waybill)
-from testkit.prometheus import get, samples  # noqa: E402
+from tests.support.testkit import (LOG_OPTIONS, WAYBILL, Receiver, Server, Session, changed, eventually, new_folder,
+                                   run, sql, unique_name, waybill)
+from tests.support.testkit.prometheus import get, samples
 
 LEVELS = OK, WARNING, CRITICAL, UNKNOWN = "ok", "warning", "critical", "unknown"
 

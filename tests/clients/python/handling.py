@@ -5,8 +5,8 @@ import os
 import unittest
 from typing import Any
 
-import stores
-from support import servers
+from tests.clients import stores
+from tests.clients.python.support import servers
 
 SUCCEEDED, DEAD = "2", "3"
 # The tests' handlers fail on purpose.

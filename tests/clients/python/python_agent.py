@@ -9,7 +9,7 @@ import sys
 import time
 from datetime import UTC, datetime, timedelta
 
-from clients import client_for, complete, settled
+from tests.clients.python.clients import client_for, complete, settled
 from waybill import Event, EventConflictError, InvalidEventError, RawJSON, RefusedRequestError, receive
 from waybill.testing import deliver
 

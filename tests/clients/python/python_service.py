@@ -15,7 +15,8 @@ from typing import Any
 
 import waybill
 import waybill.asyncio
-from clients import alchemy_engine
+
+from tests.clients.python.clients import alchemy_engine
 from opentelemetry import trace
 
 SETTINGS = json.loads(sys.argv[1])

@@ -6,8 +6,8 @@ import contextlib
 import functools
 import uuid
 
-import stores
-from clients import client_for, complete
+from tests.clients import stores
+from tests.clients.python.clients import client_for, complete
 from waybill import Event
 
 servers = functools.cache(stores.servers)

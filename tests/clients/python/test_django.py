@@ -9,17 +9,18 @@ from unittest import mock
 
 import django.conf
 import django.test
-import handling
-import stores
 import waybill
 import waybill.asyncio
 import waybill.testing
 from asgiref.sync import sync_to_async
-from clients import django_database
 from django.core import checks
 from django.core.management import call_command
 from django.db import connections, transaction
-from support import event, servers
+
+from tests.clients import stores
+from tests.clients.python import handling
+from tests.clients.python.clients import django_database
+from tests.clients.python.support import event, servers
 
 KINDS = {"default": "sqlite", "mariadb": "mariadb", "mysql9": "mysql9", "postgres": "postgres"}
 URLS = {}

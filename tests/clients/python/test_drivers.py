@@ -16,13 +16,14 @@ from datetime import UTC, datetime
 import asyncpg
 import psycopg
 import pymysql
-import stores
 import waybill
 import waybill.asyncio
 import waybill.testing
-from clients import mysql_options
-from python_agent import ALL_DRIVERS
-from support import Blocking, database, event, servers
+
+from tests.clients import stores
+from tests.clients.python.clients import mysql_options
+from tests.clients.python.python_agent import ALL_DRIVERS
+from tests.clients.python.support import Blocking, database, event, servers
 
 outbox = waybill.Outbox()
 

@@ -20,11 +20,12 @@ from typing import Any
 
 import waybill
 import waybill.asyncio
-from clients import alchemy_engine
-from handling import DEAD, SUCCEEDED, add, column, new_store, outcomes, settings
 from sqlalchemy.orm import sessionmaker
-from stores import PATIENCE, eventually
 from waybill import HandlerEvent, WaybillError
+
+from tests.clients.python.clients import alchemy_engine
+from tests.clients.python.handling import DEAD, SUCCEEDED, add, column, new_store, outcomes, settings
+from tests.clients.stores import PATIENCE, eventually
 
 BRIEF = timedelta(milliseconds=50)
 
@@ -206,7 +207,8 @@ class Tasks(WithStore, unittest.IsolatedAsyncioTestCase):
 class Processes(WithStore):
     def run_service(self, code: str) -> None:
         """Runs the code in a process of its own, which must end well, in silence, and leave no relay."""
-        head = ("import asyncio, os, queue, signal, sys, waybill.asyncio\nfrom handling import *\n"
+        head = ("import asyncio, os, queue, signal, sys, waybill.asyncio\n"
+                "from tests.clients.python.handling import *\n"
                 "url, program = sys.argv[1:]\nhandlers = waybill.Handlers(url, program=program)\n")
         command = [sys.executable, "-Walways::ResourceWarning", "-Wignore::DeprecationWarning", "-c",
                    head + textwrap.dedent(code), self.url, str(self.program)]

@@ -17,14 +17,15 @@ import psycopg
 import psycopg2
 import pymysql
 import sqlalchemy
-import stores
 import waybill
 import waybill.asyncio
-from clients import alchemy_engine, mysql_options
-from handling import DEAD, SUCCEEDED, add, column, new_store, outcomes, settings
 from sqlalchemy.ext.asyncio import async_sessionmaker
 from sqlalchemy.orm import sessionmaker
-from support import servers
+
+from tests.clients import stores
+from tests.clients.python.clients import alchemy_engine, mysql_options
+from tests.clients.python.handling import DEAD, SUCCEEDED, add, column, new_store, outcomes, settings
+from tests.clients.python.support import servers
 
 
 def statements(url: str, event: waybill.HandlerEvent) -> Iterator[str]:

@@ -8,12 +8,9 @@ import tempfile
 import unittest
 from pathlib import Path
 
-import stores
-
-sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
-from testkit import PATIENCE  # noqa: E402
-
-ROOT = Path(__file__).resolve().parents[3]
+from tests import ROOT
+from tests.clients import stores
+from tests.support.testkit import PATIENCE
 
 
 class FromGit(unittest.TestCase):

@@ -5,15 +5,16 @@ import unittest
 from contextlib import closing
 
 import sqlalchemy
-import stores
 import waybill
 import waybill.asyncio
 import waybill.testing
-from clients import alchemy_engine
 from opentelemetry import trace
 from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import async_scoped_session, async_sessionmaker
-from support import database, event, servers
+
+from tests.clients import stores
+from tests.clients.python.clients import alchemy_engine
+from tests.clients.python.support import database, event, servers
 
 outbox = waybill.Outbox()
 

@@ -6,10 +6,11 @@ import unittest
 from pathlib import Path
 
 import sqlalchemy
-import stores
 import waybill
-from handling import add, new_store, settings
 from waybill.testing import deliver
+
+from tests.clients import stores
+from tests.clients.python.handling import add, new_store, settings
 
 
 class StoreUrls(unittest.TestCase):

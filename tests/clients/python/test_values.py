@@ -15,7 +15,8 @@ import pydantic_core
 import waybill
 import waybill.testing
 from opentelemetry import trace
-from support import event
+
+from tests.clients.python.support import event
 from waybill import InvalidEventError, RawJSON
 
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"

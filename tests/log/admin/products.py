@@ -8,11 +8,11 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-from shop import EVENTS
-from steps import catch_up_replica, promote, step, with_replica
-from testkit import Delivery, Session, changed, errors_of, eventually, postgres_program, run, sql
+from tests import ROOT
+from tests.log.admin.shop import EVENTS
+from tests.log.admin.steps import catch_up_replica, promote, step, with_replica
+from tests.support.testkit import Delivery, Session, changed, errors_of, eventually, postgres_program, run, sql
 
-TESTS = Path(__file__).resolve().parents[2]
 NEWER_POSTGRES = os.environ.get("WAYBILL_NEWER_POSTGRES")  # The folder of its programs.
 OLDER_MYSQL = os.environ.get("WAYBILL_OLDER_MYSQL")  # As WAYBILL_MYSQL_PREFIX.
 PATRONI = os.environ.get("WAYBILL_PATRONI")  # The program.
@@ -202,7 +202,7 @@ class Connector:
         with self.file.open("w") as output, self.file.with_suffix(".log").open("w") as log:
             self.process = subprocess.Popen(
                 ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{JARS}/*",
-                 TESTS / "guest/debezium/Capture.java", *(f"{key}={value}" for key, value in settings.items())],
+                 ROOT / "tests/guest/debezium/Capture.java", *(f"{key}={value}" for key, value in settings.items())],
                 stdout=output, stderr=log)
         shop.stack.callback(self.kill)
 

@@ -1,6 +1,6 @@
 """Steps that change which tables and rows a source is to follow, or that have keys come again."""
 
-from steps import ALL, expired_log, step
+from tests.log.admin.steps import ALL, expired_log, step
 
 
 def follow_pattern(shop):

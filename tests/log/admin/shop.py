@@ -3,25 +3,11 @@
 import contextlib
 import json
 import re
-import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
-from testkit import (  # noqa: E402
-    LOG_OPTIONS,
-    WAYBILL,
-    Events,
-    Relays,
-    Server,
-    SqlLane,
-    Writer,
-    changed,
-    eventually,
-    run,
-    url_of_primary,
-)
+from tests.support.testkit import (LOG_OPTIONS, WAYBILL, Events, Relays, Server, SqlLane, Writer, changed, eventually,
+                                   run, url_of_primary)
 
 EVENTS = Events(aggregates=7, payload="[%d]")
 HISTORY = 3000  # So many events are delivered before anything happens.

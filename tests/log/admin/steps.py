@@ -5,7 +5,7 @@ import signal
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from testkit import TOOLS, WAYBILL, Server, eventually, postgres_program, run, sql
+from tests.support.testkit import TOOLS, WAYBILL, Server, eventually, postgres_program, run, sql
 
 ALL, MYSQL = "postgres mariadb mysql9", "mariadb mysql9"
 STEPS = {}

@@ -10,11 +10,9 @@ import sys
 import threading
 import time
 import uuid
-from pathlib import Path
 from urllib.parse import urlsplit
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
-from testkit import LOG_OPTIONS, TOOLS, WAYBILL, Server, eventually, run, run_trial  # noqa: E402
+from tests.support.testkit import LOG_OPTIONS, TOOLS, WAYBILL, Server, eventually, run, run_trial
 
 DEBEZIUM = "3.7.1"
 STRING, JSON = "org.apache.kafka.connect.storage.StringConverter", "org.apache.kafka.connect.json.JsonConverter"

@@ -10,12 +10,12 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
-import products  # noqa: F401 (It adds its steps.)
-import shards  # noqa: F401
-import upkeep  # noqa: F401
-from shop import Shop
-from steps import STEPS
-from testkit import run_trial
+from tests.log.admin import products  # noqa: F401 (It adds its steps.)
+from tests.log.admin import shards  # noqa: F401
+from tests.log.admin import upkeep  # noqa: F401
+from tests.log.admin.shop import Shop
+from tests.log.admin.steps import STEPS
+from tests.support.testkit import run_trial
 
 CASES = [(kind, name) for name, step in STEPS.items() for kind in step.kinds.split()]
 

@@ -6,9 +6,9 @@ other has its own."""
 import os
 from urllib.parse import urlsplit
 
-from shards import assert_no_repetition, create_table, follow_pattern
-from steps import step
-from testkit import postgres_program, run
+from tests.log.admin.shards import assert_no_repetition, create_table, follow_pattern
+from tests.log.admin.steps import step
+from tests.support.testkit import postgres_program, run
 
 HAS_EXTENSIONS = "WAYBILL_POSTGRES_BINDIR" not in os.environ  # They are fetched for Debian's server.
 COLUMNS = "n integer, customer integer, body text"

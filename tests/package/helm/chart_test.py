@@ -13,13 +13,14 @@ import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
-from cluster import Cluster, Refused  # noqa: E402
-from pod import Pod, make_image  # noqa: E402
-from testkit import LOG_OPTIONS, TOOLS, Events, Receiver, Server, changed, run, sql  # noqa: E402
-from testkit.prometheus import MONITORING, promtool, series_of  # noqa: E402
+from tests import ROOT
+from tests import ROOT
+from tests.package.helm.cluster import Cluster, Refused
+from tests.package.helm.pod import Pod, make_image
+from tests.support.testkit import LOG_OPTIONS, TOOLS, Events, Receiver, Server, changed, run, sql
+from tests.support.testkit.prometheus import MONITORING, promtool, series_of
 
-MANUAL = (TOOLS.parent / "docs/operating/kubernetes.md").read_text()
+MANUAL = (ROOT / "docs/operating/kubernetes.md").read_text()
 # These are only rendered. No relay gets them.
 SERVER = 'store = "postgres://db/shop"\n'
 LOG = '[[source]]\nurl = "postgres://db/shop?table=debezium"\n'
@@ -248,6 +249,7 @@ if __name__ == "__main__":
         as_root = [] if os.getuid() == 0 else ["sudo", "-n", "--preserve-env", "env", f"PATH={os.environ['PATH']}"]
         with tempfile.TemporaryDirectory(prefix="waybill-helm.", dir="/tmp") as name:  # A socket's path is short.
             sys.exit(subprocess.call([*as_root, "unshare", "--mount-proc", "--net", "--pid", "--kill-child",
+                                      "env", f"PYTHONPATH={ROOT}",  # sudo drops it
                                       sys.executable, "-B", __file__, name, *sys.argv[1:]]))
     os.umask(0o022)
     place, program, fetched = (Path(word).resolve() for word in sys.argv[1:4])

@@ -6,9 +6,9 @@ import secrets
 import ssl
 import subprocess
 
-from testkit import PATIENCE, eventually, run
-from testkit.certificates import new_certificate
-from testkit.prometheus import get
+from tests.support.testkit import PATIENCE, eventually, run
+from tests.support.testkit.certificates import new_certificate
+from tests.support.testkit.prometheus import get
 
 NAMESPACE = "shop"
 OPERATOR = "monitoring.coreos.com"

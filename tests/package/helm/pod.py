@@ -8,8 +8,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from testkit import PATIENCE, eventually, run
-from testkit.prometheus import get
+from tests.support.testkit import PATIENCE, eventually, run
+from tests.support.testkit.prometheus import get
 
 ENTRYPOINT = "/usr/local/bin/waybill"
 

@@ -1,8 +1,6 @@
 """What the Python tests and trials share. tests/support/README.md describes it.
 
-Scripts are run directly, so a module that imports this package first appends tests/support to sys.path. In a folder
-with many tests the module that they share does so. The package needs the standard library alone: a database's driver
-is imported with the first connection.
+The package needs the standard library alone: a database's driver is imported with the first connection.
 """
 
 from .advice import grants_of, steps_of

@@ -8,8 +8,10 @@ from pathlib import Path
 
 from .waiting import PATIENCE
 
-TOOLS = Path(__file__).resolve().parents[3] / "tools"
-WAYBILL = os.environ.get("WAYBILL_COMMAND") or str(TOOLS.parent / "build/release/bin/waybill")
+from tests import ROOT
+
+TOOLS = ROOT / "tools"
+WAYBILL = os.environ.get("WAYBILL_COMMAND") or str(ROOT / "build/release/bin/waybill")
 
 
 def run(*words, stdin="", status=0, **how):

@@ -1,13 +1,10 @@
 """The judge finds each fault that it is to find, and none in sound deliveries. No server is needed."""
 
 import json
-import sys
 import unittest
 from datetime import UTC, datetime
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from testkit import Events, Judge, LeaseAudit, Strike  # noqa: E402
+from tests.support.testkit import Events, Judge, LeaseAudit, Strike
 
 EVENTS = Events(aggregates=2)
 KILL = Strike("kill", "node1", 100, 120)

@@ -10,7 +10,7 @@ import zipfile
 import zlib
 from pathlib import Path, PurePosixPath
 
-from files import DOCUMENTS, HERE, File, Files, Release, as_json, under
+from .files import DOCUMENTS, HERE, File, Files, Release, as_json, under
 
 SUMMARY = "The waybill command: transactional outbox and event delivery"
 LICENSE_NOTICE = f"{DOCUMENTS}/THIRD-PARTY"

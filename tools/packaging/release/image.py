@@ -5,8 +5,8 @@ import json
 import re
 import time
 
-from archives import packed, tar
-from files import HERE, File, Files, Release, as_json, under
+from .archives import packed, tar
+from .files import HERE, File, Files, Release, as_json, under
 
 KIND = "application/vnd.oci.image"
 Descriptor = dict[str, object]

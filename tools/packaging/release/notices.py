@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
-from files import DOCUMENTS, HERE, SOURCE, File, Files, Release, ReleaseError, as_json, tree
-from sysroot import Bundled, Package, package_in, stem
+from .files import DOCUMENTS, HERE, SOURCE, File, Files, Release, ReleaseError, as_json, tree
+from .sysroot import Bundled, Package, package_in, stem
 
 SBOM = f"{DOCUMENTS}/sbom.cdx.json"
 NOTICE = """\

@@ -1,15 +1,15 @@
-"""pack.py BUILD PART FOLDER: packs the portable program of that build. tools/release calls it, and names the parts."""
+"""pack BUILD PART FOLDER: packs the portable program of that build. tools/release calls it, and names the parts."""
 
 import re
 import sys
 from pathlib import Path
 
-import archives
-from files import SOURCE, Files, Release, ReleaseError, output
-from image import image
-from notices import SBOM, commit_in
-from portable import portable_files, stripped
-from sysroot import Bundled
+from . import archives
+from .files import SOURCE, Files, Release, ReleaseError, output
+from .image import image
+from .notices import SBOM, commit_in
+from .portable import portable_files, stripped
+from .sysroot import Bundled
 
 # The other parts are device builds, which lack too much for a developer or a server.
 WHOLE = "amd64", "arm64"

@@ -3,9 +3,9 @@
 import tempfile
 from pathlib import Path
 
-from files import LIBRARIES, File, Files, Release, output, tree
-from notices import notices, parts_of
-from sysroot import Bundled, stem
+from .files import LIBRARIES, File, Files, Release, output, tree
+from .notices import notices, parts_of
+from .sysroot import Bundled, stem
 
 DEFAULTS = "libwaybill-defaults.so"
 # The command loads these when it first needs them, so only its text names them.

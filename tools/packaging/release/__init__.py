@@ -1,0 +1,1 @@
+"""Packs the files of a release. tools/release runs the module `pack`."""
