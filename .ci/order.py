@@ -21,8 +21,7 @@ def rows_of(name: str) -> list[list[str]]:
 
 def read_mapping() -> dict[str, list[str]]:
     """Returns the groups for each beginning of a path."""
-    mapping = {f"tests/{subject}/": [group] for subject, group, *_ in rows_of("tests/subjects.txt")
-               if subject != "fuzz"}
+    mapping = {f"tests/{folder}/": [group] for folder, group, *_ in rows_of("tests/subjects.txt") if folder != "fuzz"}
     return mapping | {start: [one for one in groups if one != "-"] for start, *groups in rows_of(".ci/paths.txt")}
 
 

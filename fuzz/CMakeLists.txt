@@ -23,7 +23,7 @@ function(waybill_fuzzer name)
   waybill_target(${target})
   waybill_test_code(${target})
   set_target_properties(${target} PROPERTIES OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY "${folder}")
-  target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}/tests")
+  waybill_test_headers(${target} PRIVATE)
   target_link_libraries(${target} PRIVATE waybill_fuzz_engine ${ARG_LIBS})
   add_dependencies(fuzz_targets ${target})
   file(MAKE_DIRECTORY "${folder}/found/${name}")  # libFuzzer adds what is new to its first folder
@@ -42,7 +42,7 @@ waybill_fuzzer(reason)
 waybill_fuzzer(url LIBS waybill::backends waybill::transports)
 waybill_fuzzer(values)
 
-# What comes over a network is parsed behind private headers: tests/tidy/rules.py names those that fuzz/ may include.
+# What comes over a network is parsed behind private headers: tests/project/tidy/rules.py names those that fuzz/ may include.
 if(WAYBILL_WITH_HTTP)
   waybill_fuzzer(http_answer LIBS waybill::transports)
   target_include_directories(waybill_fuzz_http_answer PRIVATE "${PROJECT_SOURCE_DIR}/transports/src")
@@ -92,7 +92,7 @@ if(WAYBILL_WITH_SQLITE)
     waybill_fuzzer(table LIBS waybill_config_text SQLiteCpp)
   endif()
   waybill_fuzzer(sqlite_file LIBS waybill::backends SQLiteCpp)
-  set(contract "${PROJECT_SOURCE_DIR}/tests/contract")
+  set(contract "${PROJECT_SOURCE_DIR}/tests/stores/contract")
   waybill_fuzzer(commands LIBS waybill::backends waybill_manual_store SQLiteCpp nlohmann_json::nlohmann_json rapidcheck
     SOURCES ${contract}/describe.cpp ${contract}/random_commands.cpp ${contract}/store_under_test.cpp ${contract}/twins.cpp)
   target_compile_definitions(waybill_fuzz_commands PRIVATE WAYBILL_WITH_SQLITE=1)

@@ -33,7 +33,7 @@ add_subdirectory(src/source)
 if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_HANDLERS)
   add_subdirectory(src/handler_pipe)
 endif()
-# A program can replace the list of brokers, as tests/sources does, or the HTTP client, as the simulation does, only if
+# A program can replace the list of brokers, as tests/unit/sources does, or the HTTP client, as the simulation does, only if
 # that is an object of its own.
 set_source_files_properties(src/broker/catalog.cpp src/http/http_client.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

@@ -64,6 +64,13 @@ function(waybill_test_code target)
   target_compile_options(${target} PRIVATE -O0 ${ARGN} "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 endfunction()
 
+# A header of the tests is included by its subject, whatever the kind: "contract/twins.hpp", "support/catch.hpp".
+function(waybill_test_headers target scope)
+  set(tests "${PROJECT_SOURCE_DIR}/tests")
+  target_include_directories(${target} ${scope}
+    "${tests}" "${tests}/unit" "${tests}/stores" "${tests}/command" "${tests}/trials")
+endfunction()
+
 # The programs that the tests with the label `quick` need.
 add_custom_target(quick_tests)
 if(TARGET waybill_command)
@@ -143,7 +150,7 @@ function(waybill_test_program name)
   target_compile_definitions(${target} PRIVATE CATCH_CONFIG_FAST_COMPILE)
   set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 48)
   set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
-  target_include_directories(${target} PRIVATE "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/..")
+  waybill_test_headers(${target} PRIVATE)
   target_link_libraries(${target} PRIVATE ${ARG_LIBS} waybill_invariants waybill_test_main rapidcheck)
 endfunction()
 

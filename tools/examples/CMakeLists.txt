@@ -1,4 +1,4 @@
-# first_program.cpp is built as its users would build it, by tests/consumer.
+# first_program.cpp is built as its users would build it, by tests/project/consumer.
 
 # An order service as a program of one's own would be: what tools/quickstart runs.
 if(WAYBILL_WITH_SQLITE)

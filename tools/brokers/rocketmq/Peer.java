@@ -16,7 +16,7 @@ import org.apache.rocketmq.client.producer.selector.SelectMessageQueueByHash;
 import org.apache.rocketmq.common.TopicConfig;
 import org.apache.rocketmq.common.message.Message;
 
-/** RocketMQ's own client for tests/brokers/peers.py: a line of JSON in, a line of JSON out. */
+/** RocketMQ's own client for tests/integration/brokers/peers.py: a line of JSON in, a line of JSON out. */
 @SuppressWarnings("deprecation")
 public class Peer {
   private static class Request {

@@ -154,7 +154,7 @@
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.5.4</version>
-        <!-- The tests need database servers, and are in tests/clients/java. -->
+        <!-- The tests need database servers, and are in tests/integration/clients/java. -->
         <executions>
           <execution>
             <id>default-test</id>

@@ -8,7 +8,7 @@ RUN cmake -G Ninja -B build -DCMAKE_BUILD_TYPE=Release -DWAYBILL_BUILD_TESTS=OFF
  && cmake --build build --parallel "$(nproc)" \
  && tools/packaging/container/make-root build /image
 
-# tests/package/container_test.sh reads these lines, and runs the same files by them.
+# tests/project/package/container_test.sh reads these lines, and runs the same files by them.
 FROM scratch
 COPY --from=build /image/ /
 ENV PATH=/usr/local/bin:/usr/bin WAYBILL_LISTEN=0.0.0.0:8080

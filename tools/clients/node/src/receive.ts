@@ -1,4 +1,4 @@
-// Reads the CloudEvents of a request. tests/clients/receiving.md has the steps.
+// Reads the CloudEvents of a request. tests/integration/clients/receiving.md has the steps.
 import { createHash } from "node:crypto";
 import { RefusedRequestError } from "./errors";
 import { parseJson, partsOf } from "./json";

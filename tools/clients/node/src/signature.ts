@@ -1,4 +1,4 @@
-// Verifies a request as Standard Webhooks describes. tests/clients/receiving.md has the steps.
+// Verifies a request as Standard Webhooks describes. tests/integration/clients/receiving.md has the steps.
 import { createHmac, createPublicKey, timingSafeEqual, verify } from "node:crypto";
 import { RefusedRequestError } from "./errors";
 import { isBase64 } from "./validate";

@@ -1,4 +1,4 @@
-"""Turns a request into CloudEvents, by the steps of tests/clients/receiving.md."""
+"""Turns a request into CloudEvents, by the steps of tests/integration/clients/receiving.md."""
 
 import hashlib
 import json
