@@ -55,7 +55,7 @@ if(WAYBILL_WITH_SERVE AND WAYBILL_WITH_BENCH)
     add_subdirectory(integration/brokers)
     if(NOT WAYBILL_SANITIZE)  # they are about other languages, the browser and the manual, and slow
       set(client_languages java python node go)
-      set(client_work "${PROJECT_SOURCE_DIR}/build/clients")  # All presets and tools/lint share it.
+      set(client_work "${PROJECT_SOURCE_DIR}/build/clients")  # All presets and tools/dev/lint share it.
       add_subdirectory(integration/clients)
       add_subdirectory(command/dashboard)
       add_subdirectory(project/readme)

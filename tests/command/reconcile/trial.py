@@ -99,7 +99,7 @@ def play(stack: contextlib.ExitStack, folder: Path, options: argparse.Namespace)
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="tools/trial reconcile", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/dev/trial reconcile", description=__doc__)
     parser.add_argument("store", choices=DATABASES)
     parser.add_argument("against", choices=[*DATABASES, "kafka"])
     parser.add_argument("--events", type=int, default=1_000_000)

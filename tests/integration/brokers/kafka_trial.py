@@ -50,7 +50,7 @@ def rate(peer: Kafka, prepared: Stage, options: argparse.Namespace) -> tuple[flo
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser("tools/trial broker kafka-leaderless", description=__doc__)
+    parser = argparse.ArgumentParser("tools/dev/trial broker kafka-leaderless", description=__doc__)
     parser.add_argument("--events", type=int, default=100_000, help="of all ten topics, in each run (%(default)s)")
     parser.add_argument("--rounds", type=int, default=5, help="each has one run of both conditions (%(default)s)")
     parser.add_argument("--order", default="aggregate", help="the relay's (%(default)s)")

@@ -104,7 +104,7 @@ def play(stack: contextlib.ExitStack, folder: Path, options: argparse.Namespace)
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser("tools/trial sentinel", description=__doc__)
+    parser = argparse.ArgumentParser("tools/dev/trial sentinel", description=__doc__)
     parser.add_argument("--failovers", type=int, default=20, help="(%(default)s)")
     parser.add_argument("--replicas", type=int, default=2, help="(%(default)s)")
     parser.add_argument("--query", default="", help="follows each URL; '?replicas=0' shows the loss")

@@ -43,7 +43,7 @@ def trial(peer, stage, options):
 
 
 def main():
-    parser = argparse.ArgumentParser("tools/trial broker", description=__doc__)
+    parser = argparse.ArgumentParser("tools/dev/trial broker", description=__doc__)
     parser.add_argument("kind", choices=[*PEERS, "all"])
     parser.add_argument("file", nargs="?", type=Path, help="events as NDJSON, instead of generated ones")
     parser.add_argument("--events", type=int, default=100_000, help="how many to generate (%(default)s)")

@@ -135,7 +135,7 @@ def play(stack, folder, options):
     return faults + [f"{name} has ended by itself" for name in ended]
 
 
-parser = argparse.ArgumentParser(prog="tools/trial fan-out", description=__doc__)
+parser = argparse.ArgumentParser(prog="tools/dev/trial fan-out", description=__doc__)
 parser.add_argument("--store", choices=["sqlite", "mariadb", "mysql9", "postgres"], default="sqlite")
 parser.add_argument("--rounds", type=int, default=25)
 parser.add_argument("--freeze", action="store_true", help="on a server: freeze the leader until the other takes over")

@@ -77,7 +77,7 @@ def play(stack, folder, options):
     return [f"the relay ended with status {relay.wait()}"] if relay.wait() else []
 
 
-parser = argparse.ArgumentParser(prog="tools/trial zeromq", description=__doc__)
+parser = argparse.ArgumentParser(prog="tools/dev/trial zeromq", description=__doc__)
 parser.add_argument("--replays", type=int, default=500)
 parser.add_argument("--tcp", action="store_true", help="on loopback, instead of Unix sockets")
 parser.add_argument("--seed", type=int, default=random.randrange(2**32))

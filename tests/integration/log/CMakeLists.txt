@@ -66,7 +66,7 @@ endif()
 waybill_log_test(trial mysql9 ${CMAKE_CURRENT_SOURCE_DIR}/trial.py mysql9 --events 6000 --relay-kills 3 --server-kills 1
   --seed 1)
 
-# `tools/trial admin` runs all steps on all servers.
+# `tools/dev/trial admin` runs all steps on all servers.
 function(waybill_admin_test kind steps)
   waybill_log_test(admin ${kind} ${CMAKE_CURRENT_SOURCE_DIR}/admin/trial.py --jobs 3 --only ${kind},${steps})
 endfunction()

@@ -107,7 +107,7 @@ def close_books(name, relays, events):
 
 
 def parse():
-    parser = argparse.ArgumentParser(prog="tools/trial log", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/dev/trial log", description=__doc__)
     parser.add_argument("kind", choices=["mysql9", "mariadb", "postgres"])
     parser.add_argument("--events", type=int, default=1_000_000)
     parser.add_argument("--relay-kills", type=int, default=20)

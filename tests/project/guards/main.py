@@ -34,14 +34,14 @@ neither step again.
 Exit status: 0 all were noticed; 1 some were not; 2 wrong usage.
 
 Examples:
-  tools/guards core/src transports/src/source --seed 7
-  tools/guards core/src/write_once --count 0 --subject engine
-  tools/guards core/src --only core/src/flow/outage_watch.cpp:84
+  tools/dev/guards core/src transports/src/source --seed 7
+  tools/dev/guards core/src/write_once --count 0 --subject engine
+  tools/dev/guards core/src --only core/src/flow/outage_watch.cpp:84
 """
 
 
 def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="tools/guards", description=__doc__, epilog=EXPLANATION,
+    parser = argparse.ArgumentParser(prog="tools/dev/guards", description=__doc__, epilog=EXPLANATION,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("paths", nargs="+", type=Path, metavar="PATH", help="a folder or file of C++")
@@ -102,7 +102,7 @@ def build(targets: list[str], servers: list[str]) -> None:
                     ["cmake", "--preset", "release", "-DWAYBILL_BUILD_TESTS=ON"],
                     ["cmake", "--build", "--preset", "release", "-j", str(JOBS // 2), "--target", *targets]):
         if subprocess.run(command, cwd=TREE, stdout=sys.stderr, check=False).returncode != 0:
-            sys.exit(f"tools/guards: `{' '.join(command)}` failed in {TREE}")
+            sys.exit(f"tools/dev/guards: `{' '.join(command)}` failed in {TREE}")
 
 
 def traced_tests(subjects: list[str], digest: str, pool: ThreadPoolExecutor) -> list[tuple[Test, Trace]]:
@@ -110,12 +110,12 @@ def traced_tests(subjects: list[str], digest: str, pool: ThreadPoolExecutor) -> 
     tests = tests_of(TREE / "build/release", ["-L", "^quick$", "-LE", "^tidy$", *chosen])
     known = json.loads(TRACES.read_text()).get(digest, {}) if TRACES.exists() else {}
     new = [test for test in tests if test.name not in known]
-    print(f"tools/guards: running {len(new)} of {len(tests)} tests with all guards in place", file=sys.stderr)
+    print(f"tools/dev/guards: running {len(new)} of {len(tests)} tests with all guards in place", file=sys.stderr)
     known |= {test.name: asdict(result) for test, result in zip(new, pool.map(trace, new), strict=True)}
     TRACES.write_text(json.dumps({digest: known}))
     for test in tests:
         if not known[test.name]["passed"]:
-            print(f"tools/guards: this test fails with all guards, and is left out: {test.name}", file=sys.stderr)
+            print(f"tools/dev/guards: this test fails with all guards, and is left out: {test.name}", file=sys.stderr)
     return [(test, Trace(**known[test.name])) for test in tests]
 
 
@@ -128,7 +128,7 @@ def main() -> int:
     guards, digest = copy_tree(options.paths)
     guards = [guard for guard in guards if not options.only or any(is_at(guard, place) for place in options.only)]
     if not guards:
-        print("tools/guards: there is no guard in these places", file=sys.stderr)
+        print("tools/dev/guards: there is no guard in these places", file=sys.stderr)
         return 2
     if not options.built:
         targets, servers = needs_of(options.subject)

@@ -1,5 +1,5 @@
 #pragma once
-// Takes one guard out at run time. It is part of the copy that tools/guards builds, never of the product.
+// Takes one guard out at run time. It is part of the copy that tools/dev/guards builds, never of the product.
 
 #include <fcntl.h>
 #include <sys/resource.h>

@@ -1,4 +1,4 @@
-"""Runs each linter on its files among those that RELEASED does not have, moved or not. Called by tools/lint."""
+"""Runs each linter on its files among those that RELEASED does not have, moved or not. Called by tools/dev/lint."""
 
 import json
 import os

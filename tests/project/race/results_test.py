@@ -6,9 +6,9 @@ import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-from tools.races import chart, events, figures
-from tools.races.segments import Segment
-from tools.races.system import Failure
+from tools.dev.races import chart, events, figures
+from tools.dev.races.segments import Segment
+from tools.dev.races.system import Failure
 
 LATER = 5 + events.AGGREGATES  # the next event of the aggregate of event 5
 

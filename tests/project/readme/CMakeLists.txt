@@ -54,7 +54,7 @@ add_custom_command(OUTPUT npm/package.json DEPENDS "${webhooks}"
 waybill_packages(readme DEPENDS npm/package.json)
 
 add_test(NAME readme.generated
-  COMMAND Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/reference --check $<TARGET_FILE:waybill_command>)
+  COMMAND Python3::Interpreter -B ${PROJECT_SOURCE_DIR}/tools/dev/reference --check $<TARGET_FILE:waybill_command>)
 add_test(NAME readme.runner COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/runner_test.py)
 add_test(NAME readme.links COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/check_links.py)
 waybill_quick(readme.generated readme.runner readme.links)

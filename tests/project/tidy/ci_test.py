@@ -26,7 +26,7 @@ class Ci(unittest.TestCase):
         for name in (".ci/run", ".ci/order.py", ".ci/paths.txt", "tests/subjects.txt"):
             (self.root / name).parent.mkdir(exist_ok=True)
             shutil.copy(ROOT / name, self.root / name)
-        for name in ("tools/test", "tools/lint", "tools/site", "tools/device", "tests/project/tidy/compile_alone.py"):
+        for name in ("tools/test", "tools/dev/lint", "tools/site", "tools/device", "tests/project/tidy/compile_alone.py"):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(TOOL)
             (self.root / name).chmod(0o755)
@@ -132,10 +132,10 @@ class Ci(unittest.TestCase):
         self.assertIn("no group 'asna'", done.stderr)
 
     def test_a_failing_stage_does_not_stop_the_run_and_is_reported_last(self):
-        done = self.call(".ci/run", "lint", "quick", FAILING="tools/lint ")
+        done = self.call(".ci/run", "lint", "quick", FAILING="tools/dev/lint ")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.ci/run: FAILED [^\n]*tools/lint\n"
-                                      r"\n.ci/run: \d+ s in all\nFAILED [^\n]*tools/lint\n")
+        self.assertRegex(done.stdout, r"(?s)called: tools/test.*\nthe cause\n.ci/run: FAILED [^\n]*tools/dev/lint\n"
+                                      r"\n.ci/run: \d+ s in all\nFAILED [^\n]*tools/dev/lint\n")
 
     def test_the_last_lines_name_the_failed_tests_and_a_file_with_the_whole_output(self):
         self.calls("quick")

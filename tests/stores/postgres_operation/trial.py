@@ -111,7 +111,7 @@ def under_snapshot(stack, folder, options, order):
 
 
 def parse():
-    parser = argparse.ArgumentParser("tools/trial postgres", description=__doc__,
+    parser = argparse.ArgumentParser("tools/dev/trial postgres", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("mode", choices=["failover", "snapshot"])

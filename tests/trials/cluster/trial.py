@@ -187,7 +187,7 @@ class Trial:
 
 
 def parse(arguments=None):
-    parser = argparse.ArgumentParser("tools/trial cluster", description=__doc__,
+    parser = argparse.ArgumentParser("tools/dev/trial cluster", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kind", choices=["galera", "mysql9"])
     parser.add_argument("--events", type=int, default=1_000_000, help="(%(default)s)")

@@ -319,7 +319,7 @@ def play(stack, folder, options):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="tools/trial device", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/dev/trial device", description=__doc__)
     parser.add_argument("--waybill", default=WAYBILL, metavar="PATH", help="the program to try")
     parser.add_argument("--seed", type=int, default=os.environ.get("WAYBILL_TEST_SEED")
                         or (1 if os.environ.get("CI") else random.randrange(1_000_000)))

@@ -1,4 +1,4 @@
-# A gateway's month: an application that shares its SQLite file with Waybill. `tools/trial gateway` plays all of it.
+# A gateway's month: an application that shares its SQLite file with Waybill. `tools/dev/trial gateway` plays all of it.
 find_package(SQLiteCpp REQUIRED)
 waybill_test(gateway QUICK_UNLESS "[slow]" LIBS waybill::waybill SQLiteCpp nlohmann_json::nlohmann_json SOURCES
   damage_test.cpp

@@ -1,4 +1,4 @@
-# The trial of an application's ordinary life, with the system's Python. `tools/trial guest` runs all cases.
+# The trial of an application's ordinary life, with the system's Python. `tools/dev/trial guest` runs all cases.
 if(NOT (TARGET waybill_command AND WAYBILL_WITH_SQLITE AND WAYBILL_WITH_MYSQL AND WAYBILL_WITH_POSTGRES)
    OR WAYBILL_SANITIZE)
   return()

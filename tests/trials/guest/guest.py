@@ -30,9 +30,9 @@ It starts the servers that it needs. Those that it polls may be given in WAYBILL
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
-  tools/trial guest
-  tools/trial guest --waybill build/release/bin/waybill --only postgres,no-status
-  tools/trial guest --only mariadb,mysql9,dump,swap
+  tools/dev/trial guest
+  tools/dev/trial guest --waybill build/release/bin/waybill --only postgres,no-status
+  tools/dev/trial guest --only mariadb,mysql9,dump,swap
 """
 
 
@@ -45,11 +45,11 @@ def chosen(cases, values):
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="tools/trial guest", description=__doc__, epilog=EXPLANATION,
+    parser = argparse.ArgumentParser(prog="tools/dev/trial guest", description=__doc__, epilog=EXPLANATION,
                                      allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
-        help="the command to run; without it tools/trial builds one (default: $WAYBILL_COMMAND)")
+        help="the command to run; without it tools/dev/trial builds one (default: $WAYBILL_COMMAND)")
     add("--only", metavar="VALUES", help="run the cases with these stores, tables, steps and ways, separated by commas")
     add("--part", choices=PARTS, help="run the cases that ctest or tools/versions-trial runs")
     add("--list", action="store_true", help="print the cases and run none")

@@ -1,4 +1,4 @@
-// The program behind `tools/trial simulation`.
+// The program behind `tools/dev/trial simulation`.
 
 #include <CLI/CLI.hpp>
 #include <chrono>
@@ -77,7 +77,7 @@ int main(int argc, char** argv) try {
   Arguments arguments;
   std::string store = "local";
   CLI::App app("Plays histories of producers, relays, operators and receivers in virtual time, with faults.");
-  app.name("tools/trial simulation");
+  app.name("tools/dev/trial simulation");
   const auto* seed = app.add_option("--seed", arguments.seed, "the first history; by default a random one");
   app.add_option("--count", arguments.count, "how many, with the seeds that follow")->capture_default_str();
   app.add_option("--minutes", arguments.minutes, "go on for so long");
@@ -92,6 +92,6 @@ int main(int argc, char** argv) try {
   arguments.stores = stores_named(store);
   return run_all(arguments);
 } catch (const std::exception& error) {
-  std::cerr << "tools/trial simulation: " << error.what() << '\n';
+  std::cerr << "tools/dev/trial simulation: " << error.what() << '\n';
   return 2;
 }

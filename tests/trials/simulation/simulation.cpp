@@ -61,7 +61,7 @@ std::string report(const Scenario& scenario, const StoreKind& kind, const Violat
   if (!second.failure || second.failure->what != failure.what)
     text += "NOT REPEATABLE: the second run ended otherwise\n";
   const std::string load = scenario.load == kUsualLoad ? "" : " --load " + std::to_string(scenario.load);
-  return text + "repeat with tools/trial simulation --seed " + std::to_string(scenario.seed) + load + " --store " +
+  return text + "repeat with tools/dev/trial simulation --seed " + std::to_string(scenario.seed) + load + " --store " +
          kind.name + " --trace\n";
 }
 

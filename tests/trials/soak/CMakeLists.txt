@@ -1,5 +1,5 @@
 # The trial of the whole promise, with the system's Python, for which PyMySQL is installed.
-# `tools/trial soak` runs all cases.
+# `tools/dev/trial soak` runs all cases.
 foreach(part IN ITEMS audit cases)
   add_test(NAME soak.${part} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
 endforeach()

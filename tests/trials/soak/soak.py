@@ -34,20 +34,20 @@ The log that a source follows is always that of a server which the trial has sta
 Exit status: 0 all cases passed; 1 one failed, and its folder is kept; 2 wrong usage.
 
 Examples:
-  tools/trial soak
-  tools/trial soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
-  tools/trial soak --seed 4711 --case device,both,kill --keep
-  tools/trial soak --previous /usr/bin/waybill --only two-relays
-  tools/trial soak --minutes 60
+  tools/dev/trial soak
+  tools/dev/trial soak --waybill build/release/bin/waybill --seed 4711 --only mariadb,own-ids
+  tools/dev/trial soak --seed 4711 --case device,both,kill --keep
+  tools/dev/trial soak --previous /usr/bin/waybill --only two-relays
+  tools/dev/trial soak --minutes 60
 """
 
 
 def parser_of_arguments():
-    parser = argparse.ArgumentParser(prog="tools/trial soak", description=__doc__, epilog=EXPLANATION,
+    parser = argparse.ArgumentParser(prog="tools/dev/trial soak", description=__doc__, epilog=EXPLANATION,
                                      allow_abbrev=False, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--waybill", default=os.environ.get("WAYBILL_COMMAND"), metavar="PATH",
-        help="the command to run; without it tools/trial builds one (default: $WAYBILL_COMMAND)")
+        help="the command to run; without it tools/dev/trial builds one (default: $WAYBILL_COMMAND)")
     add("--previous", metavar="PATH",
         help="the command of the previous release, to be the second relay of each case that has two")
     add("--seed", type=int, default=os.environ.get("WAYBILL_TEST_SEED") or random.randrange(10**6), metavar="N",
@@ -133,7 +133,7 @@ def find_servers(options, folder, stack):
 
 
 def command_for(case, options):
-    words = ["tools/trial", "soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
+    words = ["tools/dev/trial", "soak", "--waybill", options.waybill, "--seed", options.seed, "--case", name_of(case)]
     words += ["--previous", options.previous] if options.previous else []
     for name in ("minutes", "lease", "patience", "pause_delay"):
         if getattr(options, name) != parser_of_arguments().get_default(name):

@@ -156,7 +156,7 @@ class Switch:
 
 
 def play(_stack, folder, options):
-    jars, faults = run(TOOLS / "debezium-jars", DEBEZIUM).stdout.strip(), []
+    jars, faults = run(TOOLS / "dev/debezium-jars", DEBEZIUM).stdout.strip(), []
     for name in options.only or CASES:
         (folder / name).mkdir(mode=0o711)
         with contextlib.ExitStack() as stack:
@@ -167,6 +167,6 @@ def play(_stack, folder, options):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="tools/trial takeover", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/dev/trial takeover", description=__doc__)
     parser.add_argument("--only", action="append", choices=CASES, help="this case; repeat for more (default: all)")
     sys.exit(run_trial(play, parser.parse_args(namespace=argparse.Namespace(seed="none"))))

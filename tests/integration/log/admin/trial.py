@@ -53,7 +53,7 @@ def play(_stack, folder, options):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="tools/trial admin", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tools/dev/trial admin", description=__doc__)
     parser.add_argument("--only", metavar="VALUES", default="", help="these servers and steps, separated by commas")
     parser.add_argument("--list", action="store_true", help="print the cases and run none")
     parser.add_argument("--jobs", type=int, default=4, metavar="N", help="cases at a time (default: 4)")

@@ -1,4 +1,4 @@
-<!-- Only lists what tools/debezium-jars fetches, which sets debezium.version. -->
+<!-- Only lists what tools/dev/debezium-jars fetches, which sets debezium.version. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>waybill.tests</groupId>

@@ -1,6 +1,6 @@
 site_name: Waybill
-docs_dir: ../../docs
-site_dir: ../../build/site/html
+docs_dir: ../../../docs
+site_dir: ../../../build/site/html
 # MkDocs does not rewrite the paths of <img> tags, so each page must stay in its folder.
 use_directory_urls: false
 strict: true

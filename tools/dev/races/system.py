@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-TOOLS = Path(__file__).resolve().parent.parent
+TOOLS = Path(__file__).resolve().parents[2]
 PATIENCE_SECONDS = 120  # for a step that makes no progress
 
 Command = Sequence[str | Path]

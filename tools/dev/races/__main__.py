@@ -99,7 +99,7 @@ def prepare(options: argparse.Namespace, databases: list[str]) -> Plan:
     run_aloud(TOOLS / "broker-server", "install", "kafka")
     for database in databases:
         SERVERS[database].install()
-    jars = Path(run(TOOLS / "debezium-jars", DEBEZIUM_VERSION)) if PEER in options.only else None
+    jars = Path(run(TOOLS / "dev/debezium-jars", DEBEZIUM_VERSION)) if PEER in options.only else None
     waybill = options.waybill.resolve() if options.waybill else build_waybill()
     return Plan(options.only, options.events, options.rounds, options.steady, options.idle, waybill, jars)
 
