@@ -42,7 +42,8 @@ waybill_fuzzer(reason)
 waybill_fuzzer(url LIBS waybill::backends waybill::transports)
 waybill_fuzzer(values)
 
-# What comes over a network is parsed behind private headers: tests/project/tidy/rules.py names those that fuzz/ may include.
+# What comes over a network is parsed behind private headers: tests/project/tidy/rules.py names those that fuzz/ may
+# include.
 if(WAYBILL_WITH_HTTP)
   waybill_fuzzer(http_answer LIBS waybill::transports)
   target_include_directories(waybill_fuzz_http_answer PRIVATE "${PROJECT_SOURCE_DIR}/transports/src")

@@ -1,7 +1,7 @@
 #pragma once
 // Maps a row from a database's log to an event. A polling store applies the same mapping in SQL. That is not possible
-// here, because the row may be gone from the table by the time it is read. tests/integration/log/mapping_test.py checks that both
-// implementations agree.
+// here, because the row may be gone from the table by the time it is read. tests/integration/log/mapping_test.py
+// checks that both implementations agree.
 
 #include <array>
 #include <memory>

@@ -1,4 +1,5 @@
-"""`waybill serve` with its neighbours: relays, subscribers, MySQL. The folder they live in is that of tests/integration/interop."""
+"""`waybill serve` with its neighbours: relays, subscribers, MySQL. The folder they live in is that of
+tests/integration/interop."""
 
 import contextlib
 import http.client

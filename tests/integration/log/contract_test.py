@@ -1,5 +1,5 @@
-"""What holds for the log of every server: the contract of sources (tests/integration/brokers/source_contract.py) in the terms of
-rows, and the rule for the position."""
+"""What holds for the log of every server: the contract of sources (tests/integration/brokers/source_contract.py)
+in the terms of rows, and the rule for the position."""
 
 import contextlib
 import json

@@ -23,12 +23,20 @@ def git(*words: str) -> list[str]:
     return subprocess.check_output(["git", *words, "-z"], text=True).split("\0")[:-1]
 
 
+def released_path(name: str) -> str:
+    """Where a test or a contributors' script lay at that time, before they were sorted into kinds and tools/dev."""
+    name = re.sub(r"^tests/(unit|stores|command|integration|trials|project)/", "tests/", name)
+    return name.replace("tests/http_server/", "tests/server/").replace("tools/dev/", "tools/")
+
+
 def new_files() -> list[str]:
     added = git("diff", RELEASED, "--name-only", "--find-renames", "-l0", "--diff-filter=A")
     # A released file of these folders is the same file in any subfolder, however much it has changed.
     for folder in (DASHBOARD, "core/src/", "backends/src/common/", "backends/src/sqlite/"):
         released = set(git("ls-tree", "--name-only", RELEASED + ":" + folder))
         added = [name for name in added if not (name.startswith(folder) and Path(name).name in released)]
+    released = set(git("ls-tree", "-r", "--name-only", RELEASED))
+    added = [name for name in added if released_path(name) not in released]
     return sorted(added + git("ls-files", "--others", "--exclude-standard"))
 
 

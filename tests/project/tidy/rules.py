@@ -46,7 +46,8 @@ TESTED_DIRECTLY = {"tests/stores/backends/sharing_test.cpp": "backends/src/sqlit
                    "tests/unit/sources/log_test.cpp": "transports/src/source/buffered_events.hpp",
                    "tests/unit/sources/reader_lease_test.cpp": "transports/src/source/reader_lease.hpp",
                    "tests/unit/sources/delivered_rows_test.cpp": "transports/src/source/delivered_rows.hpp",
-                   "tests/unit/sources/log_parsers/binlog_history_test.cpp": "backends/src/mysql/log/binlog_history.hpp",
+                   "tests/unit/sources/log_parsers/binlog_history_test.cpp":
+                       "backends/src/mysql/log/binlog_history.hpp",
                    "tests/unit/sources/log_parsers/wal_history_test.cpp": "backends/src/postgres/log/wal_history.hpp",
                    "tests/trials/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
                    "tests/unit/engine/flow_control_fixture.hpp": "core/src/flow/flow_control.hpp",

@@ -1,4 +1,5 @@
-// Delayed events whose times are in another order than their ids. tests/command/views/backlog_test.py tries the servers.
+// Delayed events whose times are in another order than their ids. tests/command/views/backlog_test.py tries the
+// servers.
 
 #include <map>
 

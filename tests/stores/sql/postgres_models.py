@@ -16,7 +16,8 @@ FLOOR = {"floor": str(ONE)}
 # These ask for the server's locks and settings, which no world has.
 TESTED_ELSEWHERE |= dict.fromkeys(["wake_trigger", "take_wake_lock", "dumped_table",
                                    "referring_table", "check_writes", "check_snapshot", "check_bloat",
-                                   "check_sequence", "check_server", "has_unfinished_replay_index"], "tests/stores/postgres")
+                                   "check_sequence", "check_server", "has_unfinished_replay_index"],
+                                  "tests/stores/postgres")
 TESTED_ELSEWHERE |= dict.fromkeys(["role_name", "lacking_rights"], "tests/command/advice")
 TESTED_ELSEWHERE |= dict.fromkeys(["has_function", "has_index", "has_trigger", "free_index_name", "shape_columns",
                                    "shape_keys", "last_drawn_id"], "own_tables_test.py")

@@ -23,7 +23,8 @@ def start_debezium(life):
         "schema.history.internal": "io.debezium.storage.file.history.FileSchemaHistory",
     }
     words = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp",
-             f"{JARS}/*", ROOT / "tests/trials/guest/debezium/Capture.java", *(f"{key}={settings[key]}" for key in settings)]
+             f"{JARS}/*", ROOT / "tests/trials/guest/debezium/Capture.java",
+             *(f"{key}={settings[key]}" for key in settings)]
     life.debezium = Process(life, name, words, life.folder / f"{name}.ndjson")
     life.debezium.program = "java"
     life.debezium.start()

@@ -1,5 +1,6 @@
 // Verifies a webhook request (Standard Webhooks signature and timestamp), and parses its CloudEvents in binary,
-// structured or batch mode. Every client package follows the same steps, which tests/integration/clients/receiving.md lists.
+// structured or batch mode. Every client package follows the same steps, which
+// tests/integration/clients/receiving.md lists.
 
 #include "waybill/transports/receive.hpp"
 

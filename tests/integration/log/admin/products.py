@@ -202,7 +202,8 @@ class Connector:
         with self.file.open("w") as output, self.file.with_suffix(".log").open("w") as log:
             self.process = subprocess.Popen(
                 ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{JARS}/*",
-                 ROOT / "tests/trials/guest/debezium/Capture.java", *(f"{key}={value}" for key, value in settings.items())],
+                 ROOT / "tests/trials/guest/debezium/Capture.java",
+                 *(f"{key}={value}" for key, value in settings.items())],
                 stdout=output, stderr=log)
         shop.stack.callback(self.kill)
 

@@ -16,7 +16,10 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 
-/** Reads CloudEvents 1.0 from HTTP in binary, structured and batch mode. tests/integration/clients/receiving.md has the steps. */
+/**
+ * Reads CloudEvents 1.0 from HTTP in binary, structured and batch mode. tests/integration/clients/receiving.md has the
+ * steps.
+ */
 final class CloudEvents {
     private static final String CONTENT_TYPE = "datacontenttype";
     private static final String JSON = "application/json";

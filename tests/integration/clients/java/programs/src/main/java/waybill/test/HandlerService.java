@@ -43,7 +43,10 @@ import waybill.spring.WaybillHandler;
 import waybill.spring.WaybillHandlers;
 import waybill.spring.WaybillHandlersAutoConfiguration;
 
-/** The service of tests/integration/clients/handlers.md. It is killed often, so it loads only the configurations that it needs. */
+/**
+ * The service of tests/integration/clients/handlers.md. It is killed often, so it loads only the configurations that it
+ * needs.
+ */
 public final class HandlerService {
     private static final ObjectMapper JSON = new ObjectMapper();
 
