@@ -1,14 +1,10 @@
-"""bench_test.py WAYBILL: the measures `views`, `steady`, `calls` and `trouble` print their lines, and leave no file."""
+"""bench_test.py WAYBILL: the measures `steady`, `calls` and `trouble` print their lines, and leave no file."""
 
 import json
 import os
 import subprocess
 import sys
 import tempfile
-
-BASELINES = [("GET /api/v1/stats", "4,000 events"), ("GET /metrics", "4,000 events"), ("waybill who", "4,000 events"),
-             ("waybill show", "4,000 events"), ("waybill check", "COUNT(*) of the table"),
-             ("waybill check", "COUNT(*) of the backlog")]
 
 
 def lines_of(command, measure):
@@ -20,8 +16,6 @@ def lines_of(command, measure):
 
 
 def main(command):
-    lines = lines_of(command, "views")
-    assert [(line["title"].split(",")[0], line["other"]["is"]) for line in lines] == BASELINES, lines
     lines = lines_of(command, "steady")
     assert [line["unit"] for line in lines] == ["events/s", "events/s", "times", "events/s"], lines
     titles = [line["title"] for line in lines_of(command, "calls")]

@@ -14,9 +14,9 @@ class Bench(Case):
         state = """SELECT (SELECT array_agg(nspname ORDER BY nspname) FROM pg_namespace)::text,
                           (SELECT array_agg(publish_status) FROM biz_outbox_event)"""
         before = sql(url, state)
-        done = waybill("bench", url, "--quick", "--rounds", "1", "--only", "append-1,wakeup", "--json")
+        done = waybill("bench", url, "--quick", "--rounds", "1", "--only", "cycle-100", "--json")
         lines = json.loads(done.stdout)["measures"]
-        self.assertEqual([line["measure"] for line in lines], ["append-1", "wakeup", "wakeup"])
+        self.assertEqual([line["measure"] for line in lines], ["cycle-100"])
         self.assertEqual(lines[0]["other"]["is"], "naive")
         self.assertEqual(sql(url, state), before)
 

@@ -6,9 +6,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from .waiting import PATIENCE
-
 from tests import ROOT
+
+from .waiting import PATIENCE
 
 TOOLS = ROOT / "tools"
 WAYBILL = os.environ.get("WAYBILL_COMMAND") or str(ROOT / "build/release/bin/waybill")

@@ -22,7 +22,7 @@ WRITING = ["init", "init --preset device", "rules purge-after=1d", "put", "relay
            "subscriptions add new --to stdout:", "subscriptions pause crm", "subscriptions remove crm",
            "replay crm --all", "retry --all", "cancel E6", "send --again E0", "pause --all --to stdout:",
            "resume subscription:held", "try subscription:crm", "archive --older-than 1d", "purge --older-than 1d",
-           "rollup", "restore {backup} --force", "consume --forget orders", "bench --quick --only append-1"]
+           "rollup", "restore {backup} --force", "consume --forget orders", "bench --quick --only cycle-100"]
 READING = ["list", "show E6", "stats", "stats --daily", "who", "check", "doctor", "doctor --strict", "rules",
            "init --dry-run", "subscriptions list", "reconcile --consumer crm --send-again --grace 0s",
            "backup {backup}.2", "setup --to stdout: --out {backup}.toml"]

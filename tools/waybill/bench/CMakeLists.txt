@@ -4,12 +4,7 @@ add_library(waybill_bench STATIC
   drain.cpp
   interrupt.cpp
   loop.cpp
-  measures/restart.cpp
-  measures/routes.cpp
-  measures/subscriptions.cpp
-  measures/threads.cpp
   measures/throughput.cpp
-  measures/wakeup.cpp
   process.cpp
   report.cpp
   samples.cpp
@@ -29,11 +24,8 @@ if(WAYBILL_WITH_HTTP)
   target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_HTTP=1)
   target_link_libraries(waybill_bench PRIVATE waybill::transports CURL::libcurl)
 endif()
-if(WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES)
-  target_sources(waybill_bench PRIVATE measures/servers.cpp)
-  if(WAYBILL_WITH_HTTP)
-    target_sources(waybill_bench PRIVATE customer_servers.cpp measures/customers.cpp)
-  endif()
+if(WAYBILL_WITH_HTTP AND (WAYBILL_WITH_MYSQL OR WAYBILL_WITH_POSTGRES))
+  target_sources(waybill_bench PRIVATE customer_servers.cpp measures/customers.cpp)
 endif()
 if(WAYBILL_WITH_POSTGRES)
   target_sources(waybill_bench PRIVATE baselines/postgres_server.cpp)
@@ -52,10 +44,6 @@ if(WAYBILL_WITH_SQLITE)
   target_sources(waybill_bench PRIVATE
     measures/fixture.cpp
     measures/brokers.cpp
-    measures/claims.cpp
-    measures/processes.cpp
-    measures/relay.cpp
-    measures/retention.cpp
     measures/steady.cpp
     measures/wear.cpp
     measures/wire.cpp
@@ -68,7 +56,7 @@ if(WAYBILL_WITH_SQLITE)
   target_link_libraries(waybill_bench PRIVATE SQLite::SQLite3 waybill::transports)
   if(WAYBILL_WITH_HTTP AND WAYBILL_WITH_SERVE)
     target_compile_definitions(waybill_bench PRIVATE WAYBILL_WITH_SERVE=1)
-    target_sources(waybill_bench PRIVATE measures/calls.cpp measures/ingest.cpp measures/trouble.cpp measures/views.cpp)
+    target_sources(waybill_bench PRIVATE measures/calls.cpp measures/trouble.cpp)
     target_link_libraries(waybill_bench PRIVATE waybill::server)
   endif()
   if(WAYBILL_WITH_ZMQ)

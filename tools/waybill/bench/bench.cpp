@@ -32,38 +32,13 @@ struct Benchmark {
 };
 
 constexpr std::string_view kSqliteScheme = "sqlite:";
-constexpr std::string_view kServerSchemes = "mysql: or postgres:";
 
 constexpr Benchmark kBenchmarks[] = {
-    {{"append-1", "append one event a transaction"}, measure_append_1},
-    {{"append-100", "append 100 events a transaction"}, measure_append_100},
-    {{"claim-settle", "deliver a waiting backlog, 100 at a time"}, measure_claim_settle},
     {{"cycle-100", "append, claim and acknowledge, 100 at a time"}, measure_cycle_100},
-    {{"cycle-1000", "append, claim and acknowledge, 1000 at a time"}, measure_cycle_1000},
-    {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes_written},
-    {{"group-commit", "8 threads whose appends share transactions"}, measure_group_commit},
-    {{"drain", "a relay with and without --write-once, and the server's CPU for each event"},
-     measure_drain,
-     "sqlite:, mysql: or postgres:"},
-    {{"routes", "three routes while a fourth route's destination hangs"}, measure_routes},
-    {{"subscriptions", "ten subscriptions versus one: deliveries and bytes"}, measure_subscriptions},
-    {{"many-subscriptions", "a claim with 1,000 subscriptions versus 10"}, measure_many_subscriptions},
 #ifdef WAYBILL_WITH_HTTP
     {{"http", "HTTP to nginx versus bare libcurl, and in batches"}, measure_http},
 #endif
-    {{"wakeup", "how soon another process sees a commit, and what waiting costs"},
-     measure_wakeup,
-     "sqlite: or postgres:"},
 #ifdef WAYBILL_WITH_SQLITE
-    {{"contention", "the longest claim while another process writes nonstop"}, measure_contention, kSqliteScheme},
-    {{"ordered", "ordered claim with 10,000 blocked aggregates in front"}, measure_ordered_claim, kSqliteScheme},
-    {{"history", "cycle-100 in a table with 1,000,000 finished rows"}, measure_cycle_with_history, kSqliteScheme},
-    {{"claim", "one claim in a table of 2,200,000 rows"}, measure_claim, kSqliteScheme},
-    {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, kSqliteScheme},
-    {{"retention", "30 days of 100,000 events with maintenance; only when named"},
-     measure_retention,
-     kSqliteScheme,
-     true},
     {{"steady", "write, deliver, count and purge at once, behind 1,000,000 rows; only when named"},
      measure_steady_state,
      "sqlite:, mysql: or postgres:",
@@ -75,15 +50,8 @@ constexpr Benchmark kBenchmarks[] = {
      measure_calls,
      "sqlite:, mysql: or postgres:",
      true},
-    {{"ingest", "waybill serve with 32 connections versus 32 threads that append directly"},
-     measure_ingest,
-     kSqliteScheme},
     {{"trouble", "the delay of good events while a webhook is slow, hangs or fails; only when named"},
      measure_faulty_webhook_delay,
-     "sqlite:, mysql: or postgres:",
-     true},
-    {{"views", "monitoring with 4,000,000 pending events versus 4,000; only when named"},
-     measure_monitoring_cost,
      "sqlite:, mysql: or postgres:",
      true},
 #endif
@@ -93,29 +61,11 @@ constexpr Benchmark kBenchmarks[] = {
      kSqliteScheme},
     {{"zmq-latency", "from a commit in another process to a subscriber"}, measure_zmq_latency, kSqliteScheme},
 #endif
-#if defined(WAYBILL_WITH_MYSQL) || defined(WAYBILL_WITH_POSTGRES)
-    {{"two-relays", "two relays on one table versus one"}, measure_server_relays, kServerSchemes},
-    {{"partitions", "four relays with --partitions versus one relay"}, measure_server_partitions, kServerSchemes},
-    {{"mysql-claim", "one claim in a table of 1,100,000 rows, without and with an old snapshot open"},
-     measure_server_claim,
-     "mysql:"},
-    {{"mysql-ordered", "ordered drain with 10,000 blocked aggregates in front"}, measure_server_ordered, "mysql:"},
-    {{"postgres-claim", "as mysql-claim, on PostgreSQL"}, measure_server_claim, "postgres:"},
-    {{"postgres-ordered", "as mysql-ordered, on PostgreSQL"}, measure_server_ordered, "postgres:"},
-    {{"deadlocks", "10 minutes of 4 producers, 3 relays and an archiver; only when named"},
-     measure_server_deadlocks,
-     kServerSchemes,
-     true},
-    {{"partition-deadlocks", "the same with 4 relays that have partitions; only when named"},
-     measure_server_partition_deadlocks,
-     kServerSchemes,
-     true},
-#ifdef WAYBILL_WITH_HTTP
+#if (defined(WAYBILL_WITH_MYSQL) || defined(WAYBILL_WITH_POSTGRES)) && defined(WAYBILL_WITH_HTTP)
     {{"customers", "3,000 customers' webhooks versus 30, and with a fifth in trouble; only when named"},
      measure_customer_webhooks,
-     kServerSchemes,
+     "mysql: or postgres:",
      true},
-#endif
 #endif
 #ifdef WAYBILL_WITH_SQLITE
     // The brokers must come last: the threads of their libraries stay, and other measures fork.
@@ -222,16 +172,9 @@ WorkloadSizes WorkloadSizes::quick() {
   sizes.turns_per_round = 4;
   sizes.append_1_events = 50;
   sizes.batch_100_events = 1000;
-  sizes.batch_1000_events = 2000;
-  sizes.finished_rows = sizes.pending_rows = 50'000;
-  sizes.dead_rows = sizes.not_yet_due_rows = 5'000;
-  sizes.blocked_aggregates = 1000;
-  sizes.events_behind_head = 20;
-  sizes.unblocked_events = 5000;
+  sizes.finished_rows = 50'000;
   sizes.latency_samples = 200;
-  sizes.idle_seconds = 1;
-  sizes.contention_seconds = 1;
-  sizes.group_commit_events = 400;
+  sizes.commit_seconds = 3;
   sizes.drain_events = 50'000;
   return sizes;
 }

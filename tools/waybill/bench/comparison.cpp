@@ -17,16 +17,7 @@ namespace {
 /// One side of one round: its connection and the resources that it has used so far.
 class TimedLoop {
  public:
-  using OpenLoop = std::function<std::shared_ptr<OutboxLoop>()>;
-  explicit TimedLoop(OpenLoop open) : open_loop_(std::move(open)) {}
-
-  void prepare(const std::function<void(OutboxLoop&)>& work) {
-    if (!work) return;
-    const std::shared_ptr<OutboxLoop> loop = open_loop_();
-    work(*loop);
-    loop->finish();
-  }
-  void open() { loop_ = open_loop_(); }
+  explicit TimedLoop(std::unique_ptr<OutboxLoop> loop) : loop_(std::move(loop)) {}
 
   void run_turn(const Comparison& comparison, std::span<const NewEvent> events) {
     run_and_measure([&] { comparison.run_turn(*loop_, events); });
@@ -54,28 +45,15 @@ class TimedLoop {
     usage_.write_bytes += after.write_bytes - io.write_bytes;
   }
 
-  OpenLoop open_loop_;
-  std::shared_ptr<OutboxLoop> loop_;
+  std::unique_ptr<OutboxLoop> loop_;
   ResourceUsage usage_;
 };
 
-/// Returns a function that opens a connection to Waybill's store. A store in memory would lose its events between the
-/// connection that prepares it and the one that is timed, so there the function always returns the same connection.
-TimedLoop::OpenLoop waybill_loop_opener(const Context& context, const std::filesystem::path& file) {
-  if (context.store.is_sqlite() || context.store.server() != nullptr)
-    return [&context, file] { return std::make_unique<WaybillLoop>(context.store.open(file)); };
-  return [kept = std::make_shared<WaybillLoop>(context.store.open(file))] { return kept; };
-}
-
 std::optional<TimedLoop> naive_side(const Context& context, const std::filesystem::path& file) {
 #ifdef WAYBILL_WITH_SQLITE
-  if (context.store.is_sqlite())
-    return TimedLoop([file, full = context.full_sync] {
-      return std::make_unique<NaiveLoop>(file, NaiveOptions{full, false});
-    });
+  if (context.store.is_sqlite()) return TimedLoop(std::make_unique<NaiveLoop>(file, context.full_sync));
 #endif
-  if (const DatabaseServer* server = context.store.server())
-    return TimedLoop([server, file] { return server->open_baseline(file); });
+  if (const DatabaseServer* server = context.store.server()) return TimedLoop(server->open_baseline(file));
   return std::nullopt;
 }
 
@@ -134,19 +112,14 @@ std::vector<RoundResult> run_rounds(Context& context, const Comparison& comparis
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress(comparison.title + ": round " + std::to_string(round + 1) + " of " +
                      std::to_string(context.rounds));
-    const ComparedStoreFiles files = comparison.files ? *comparison.files : create_empty_stores(context);
-    TimedLoop ours(waybill_loop_opener(context, files.waybill_file));
+    const ComparedStoreFiles files = create_empty_stores(context);
+    TimedLoop ours(std::make_unique<WaybillLoop>(context.store.open(files.waybill_file)));
     std::optional<TimedLoop> naive = naive_side(context, files.baseline_file);
-    ours.prepare(comparison.prepare);
-    if (naive) naive->prepare(comparison.prepare);
-    ours.open();
-    if (naive) naive->open();
     run_alternating_turns(context, comparison, round, ours, naive);
     RoundResult result;
     result.waybill_usage = ours.close();
     if (naive) result.baseline_usage = naive->close();
     rounds.push_back(result);
-    if (comparison.files) continue;
     context.store.remove(files.waybill_file);
     context.store.remove(files.baseline_file);
   }

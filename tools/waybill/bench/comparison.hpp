@@ -18,10 +18,6 @@ struct Comparison {
   std::string title;
   std::size_t events_per_turn{2000};
   std::function<void(OutboxLoop&, std::span<const NewEvent>)> run_turn{};
-  /// Fills the store before the timing starts, on a connection of its own. It may be empty.
-  std::function<void(OutboxLoop&)> prepare{};
-  /// If set, all rounds work on these files and keep them. Otherwise each round gets new files.
-  std::optional<ComparedStoreFiles> files{};
 };
 
 /// Runs all rounds. A side's time includes its last settlement and the checkpoint at closing, so no work is left out.

@@ -4,7 +4,6 @@
 // Within a round the sides alternate in short turns.
 
 #include <filesystem>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -17,26 +16,14 @@
 
 namespace waybill::bench {
 
-/// The numbers of events, rows and seconds that the benchmarks use. The `*_rows` fields count the rows of each RowKind
-/// in a table with a long history. An aggregate is "blocked" if its first event, the "head", has failed, so that the
-/// later ones wait behind it.
+/// The numbers of events, rows and seconds that the benchmarks use.
 struct WorkloadSizes {
   std::size_t turns_per_round{10};  ///< The turns that each side gets in a round.
   std::size_t append_1_events{200};
-  std::size_t batch_100_events{2000};  ///< The events of one turn.
-  std::size_t batch_1000_events{4000};
-  std::uint64_t finished_rows{1'000'000};
-  std::uint64_t pending_rows{1'000'000};
-  std::uint64_t dead_rows{100'000};
-  std::uint64_t not_yet_due_rows{100'000};
-  std::size_t claims_per_round{20};
-  std::size_t blocked_aggregates{10'000};
-  std::size_t events_behind_head{50};  ///< Per blocked aggregate.
-  std::size_t unblocked_events{50'000};
+  std::size_t batch_100_events{2000};      ///< The events of one turn.
+  std::uint64_t finished_rows{1'000'000};  ///< The rows of a table with a long history.
   std::size_t latency_samples{1000};
-  int idle_seconds{4};
-  int contention_seconds{3};
-  std::size_t group_commit_events{2000};  ///< The events of all producers together.
+  int commit_seconds{9};  ///< How long `steady` times an application's commits.
   /// The backlog of the benchmarks that drain a store. Several use only a fraction of it.
   std::uint64_t drain_events{1'000'000};
 
@@ -61,12 +48,10 @@ struct RoundResult {
   std::optional<ResourceUsage> baseline_usage;
 };
 
-/// The stores of the two sides. Those that stores_with_history() builds on first use have many finished rows, and
-/// optionally unfinished ones.
+/// The stores of the two sides.
 struct ComparedStoreFiles {
   std::filesystem::path waybill_file;
   std::filesystem::path baseline_file;
-  bool has_unfinished_rows{false};
 };
 
 /// Thread-confined.
@@ -79,9 +64,6 @@ struct Context {
   unsigned rounds{7};
   bool full_sync{true};
   EventGenerator generator{};
-  /// The results of the comparisons that have run, by name. The benchmark `bytes` reports from them.
-  std::map<std::string, std::vector<RoundResult>> rounds_by_comparison{};
-  std::optional<ComparedStoreFiles> history_stores{};
 
   void progress(const std::string& text) const;
   /// Returns the path of the waybill command, for measures of the whole program.

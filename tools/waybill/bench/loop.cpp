@@ -9,7 +9,6 @@
 #include "server.hpp"
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/open.hpp"
-#include "waybill/rules.hpp"
 #include "workspace.hpp"
 
 namespace waybill::bench {
@@ -96,10 +95,6 @@ std::string BenchStoreFactory::url_of(const std::filesystem::path& file) const {
 void BenchStoreFactory::create(const std::filesystem::path& file) const {
   if (server_) server_->create(file);
   if (is_sqlite() || server_) static_cast<void>(init_store(url_of(file)));
-}
-
-void BenchStoreFactory::use_unordered_claims(const std::filesystem::path& file) const {
-  change_rules(*open(file), {{"order", "none"}, {"write-once", "no"}});
 }
 
 void BenchStoreFactory::remove(const std::filesystem::path& file) const noexcept {

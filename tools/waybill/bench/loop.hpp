@@ -60,8 +60,6 @@ class BenchStoreFactory {
   [[nodiscard]] std::string url_of(const std::filesystem::path& file) const;
   /// Creates the store as `waybill init` does.
   void create(const std::filesystem::path& file) const;
-  /// Turns off order and write-once in the store's rules, so that a relay does the work of a WaybillLoop.
-  void use_unordered_claims(const std::filesystem::path& file) const;
   void remove(const std::filesystem::path& file) const noexcept;
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
   /// Returns a copy for one relay on one file, whose connections write each row once if `write_once` is set.

@@ -6,7 +6,6 @@
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,10 +26,6 @@ namespace waybill::bench {
 namespace {
 
 using std::chrono::steady_clock;
-
-double seconds_of(const timeval& time) {
-  return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) * 1e-6;
-}
 
 [[noreturn]] void fail(int error, const std::string& what) {
   throw std::system_error(error, std::generic_category(), what);
@@ -193,13 +188,12 @@ ProgramRun run_program(const std::vector<std::string>& command, const std::files
   const auto start = steady_clock::now();
   const pid_t pid = spawn(command, output, errors);
   int status = 0;
-  rusage usage{};
   for (;;) {
-    const pid_t got = ::wait4(pid, &status, WNOHANG, &usage);
+    const pid_t got = ::waitpid(pid, &status, WNOHANG);
     if (got == pid) break;
     if (interrupted()) {
       ::kill(pid, SIGKILL);
-      while (::wait4(pid, &status, 0, &usage) < 0 && errno == EINTR) {
+      while (::waitpid(pid, &status, 0) < 0 && errno == EINTR) {
       }
       throw Interrupted();
     }
@@ -210,7 +204,6 @@ ProgramRun run_program(const std::vector<std::string>& command, const std::files
   }
   run.seconds = seconds_since(start);
   run.exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-  run.cpu_seconds = seconds_of(usage.ru_utime) + seconds_of(usage.ru_stime);
   return run;
 }
 

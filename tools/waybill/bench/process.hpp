@@ -91,7 +91,6 @@ class ChildProcess {
 struct ProgramRun {
   int exit_status{0};
   double seconds{0};
-  double cpu_seconds{0};
   std::uint64_t peak_rss_bytes{0};  ///< The peak is sampled from VmHWM, as ru_maxrss would include the parent's memory.
 };
 

@@ -7,8 +7,6 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "process.hpp"
-
 namespace waybill::bench {
 
 std::string DatabaseServer::database_name_of(const File& file) {
@@ -55,13 +53,6 @@ void DatabaseServer::fill(const File& file, const ServerFixtureRows& rows) const
         "('n', n, 'note', REPEAT('x', 230)), " + state + " FROM numbers");
   }
   run_inserts_and_analyze(file, inserts);
-}
-
-double DatabaseServer::time_statement(const File& file, const std::string& sql) const {
-  const SqlRunner session = connect(file);
-  const auto start = std::chrono::steady_clock::now();
-  session(sql);
-  return seconds_since(start);
 }
 
 std::shared_ptr<DatabaseServer> database_server_of([[maybe_unused]] const Url& url) {

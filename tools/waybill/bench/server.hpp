@@ -53,14 +53,6 @@ class DatabaseServer {
   /// Waits for the server to finish the background work that a bulk load causes: MySQL flushes its dirty pages, and
   /// PostgreSQL vacuums. A real table grows its history over weeks, so its claims do not compete with that work.
   virtual void wait_until_idle(const File& file) const = 0;
-  /// Calls wait_until_idle(), and returns all CPU seconds of the server so far, or nullopt if its processes can't be
-  /// read here.
-  [[nodiscard]] virtual std::optional<double> cpu_seconds_once_idle(const File& file) const = 0;
-  /// Opens a snapshot that lasts as long as the result.
-  [[nodiscard]] virtual std::shared_ptr<void> hold_snapshot(const File& file) const = 0;
-  [[nodiscard]] virtual std::uint64_t deadlocks(const File& file) const = 0;
-  /// Returns the seconds that a statement takes on a connection that is open already.
-  [[nodiscard]] double time_statement(const File& file, const std::string& sql) const;
   [[nodiscard]] virtual SqlRunner connect(const File& file) const = 0;
 
  protected:

@@ -1,10 +1,4 @@
-// The MySQL and MariaDB side of `waybill bench`: it creates and drops a run's databases, and reads the server's
-// counters.
-
-#include <unistd.h>
-
-#include <array>
-#include <cstdlib>
+// The MySQL and MariaDB side of `waybill bench`: it creates and drops a run's databases.
 
 #include "baselines/naive_mysql.hpp"
 #include "interrupt.hpp"
@@ -62,35 +56,6 @@ class MysqlServer final : public DatabaseServer {
       if (after + 100 > before) break;
       before = after;
     }
-  }
-
-  /// Returns the server's CPU time so far, or nullopt unless it runs on this host and its pid file leads to its
-  /// process.
-  [[nodiscard]] std::optional<double> cpu_seconds_once_idle(const File& file) const override {
-    const MysqlClient::Row server = admin_connection().query("SELECT @@hostname, @@pid_file").front();
-    std::array<char, 256> host{};
-    if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
-    // The number in the file may be that of another process here, if the server runs in a container.
-    const auto pid = static_cast<pid_t>(std::strtol(first_line(server[1]).c_str(), nullptr, 10));
-    const std::string command = first_line("/proc/" + std::to_string(pid) + "/cmdline");
-    if (command.find("mysqld") == std::string::npos && command.find("mariadbd") == std::string::npos)
-      return std::nullopt;
-    wait_until_idle(file);
-    const double seconds = cpu_seconds(pid);
-    return seconds > 0 ? std::optional{seconds} : std::nullopt;
-  }
-
-  [[nodiscard]] std::shared_ptr<void> hold_snapshot(const File& file) const override {
-    auto client = std::make_shared<MysqlClient>(url_of(file));
-    client->run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-    client->run("START TRANSACTION WITH CONSISTENT SNAPSHOT");
-    return client;
-  }
-
-  [[nodiscard]] std::uint64_t deadlocks(const File& /*file*/) const override {
-    const auto rows =
-        admin_connection().query("SELECT count FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
-    return rows.empty() ? 0 : std::stoull(rows.front().front());
   }
 
   [[nodiscard]] SqlRunner connect(const File& file) const override {

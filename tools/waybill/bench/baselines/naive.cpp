@@ -52,23 +52,17 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?16)
 )sql";
 
-// ?1 is the owner, ?2 the end of the lease, ?3 the present time and ?4 the batch size. claim_sql() replaces %ORDERED%
-// by kFirstOfAggregateCondition or by nothing. publish_status is 0 for pending, 1 for in progress, 2 for succeeded and
-// 4 for cancelled. The order by next_retry_time, id is that of the index, so the inner SELECT stops after ?4 entries.
+// ?1 is the owner, ?2 the end of the lease, ?3 the present time and ?4 the batch size. publish_status is 0 for pending
+// and 1 for in progress. The order by next_retry_time, id is that of the index, so the inner SELECT stops after ?4
+// entries.
 constexpr const char* kClaimSql = R"sql(
 UPDATE biz_outbox_event
 SET publish_status = 1, locked_by = ?1, lock_until = ?2, last_publish_time = ?3, update_time = ?3, version = version + 1
 WHERE id IN (SELECT id FROM biz_outbox_event AS e
-             WHERE publish_status = 0 AND deleted = 0 AND (next_retry_time IS NULL OR next_retry_time <= ?3) %ORDERED%
+             WHERE publish_status = 0 AND deleted = 0 AND (next_retry_time IS NULL OR next_retry_time <= ?3)
              ORDER BY next_retry_time, id LIMIT ?4)
 RETURNING id, version, event_version, retry_count, max_retry_count, create_time, event_no, aggregate_type, aggregate_id,
     event_type, event_source, publish_channel, topic, routing_key, event_payload, event_headers, trace_id
-)sql";
-
-constexpr const char* kFirstOfAggregateCondition = R"sql(
-AND NOT EXISTS (SELECT 1 FROM biz_outbox_event AS p
-                WHERE p.aggregate_type = e.aggregate_type AND p.aggregate_id = e.aggregate_id AND p.id < e.id
-                  AND p.publish_status NOT IN (2, 4) AND p.deleted = 0)
 )sql";
 
 constexpr const char* kMarkDeliveredSql = R"sql(
@@ -82,12 +76,6 @@ constexpr std::int64_t kLeaseMicroseconds = 30'000'000;
 constexpr int kBusyTimeoutMs = 10'000;
 /// The size matches kCachePages in sqlite_connection.cpp.
 constexpr int kCacheKiB = 16384;
-
-std::string claim_sql(bool ordered) {
-  std::string sql = kClaimSql;
-  const std::string mark = "%ORDERED%";
-  return sql.replace(sql.find(mark), mark.size(), ordered ? kFirstOfAggregateCondition : "");
-}
 
 void bind(sqlite3_stmt* statement, int index, const std::optional<std::string>& text) {
   if (text) bench::bind(statement, index, std::string_view(*text));
@@ -117,15 +105,15 @@ void NaiveLoop::create(const std::filesystem::path& file) {
   execute(database.get(), kSchema);
 }
 
-NaiveLoop::NaiveLoop(const std::filesystem::path& file, const NaiveOptions& options) : database_(open_database(file)) {
+NaiveLoop::NaiveLoop(const std::filesystem::path& file, bool full_sync) : database_(open_database(file)) {
   sqlite3* database = database_.get();
   sqlite3_busy_timeout(database, kBusyTimeoutMs);
-  execute(database, options.full_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");
+  execute(database, full_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");
   execute(database, "PRAGMA cache_size=-" + std::to_string(kCacheKiB));
   begin_ = prepare(database, "BEGIN IMMEDIATE");
   commit_ = prepare(database, "COMMIT");
   insert_ = prepare(database, kInsertSql);
-  claim_ = prepare(database, claim_sql(options.ordered));
+  claim_ = prepare(database, kClaimSql);
   settle_ = prepare(database, kMarkDeliveredSql);
 }
 

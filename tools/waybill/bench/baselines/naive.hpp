@@ -13,11 +13,6 @@
 
 namespace waybill::bench {
 
-struct NaiveOptions {
-  bool full_sync{true};
-  bool ordered{false};  ///< Claims only the first unfinished event of each aggregate, by NOT EXISTS.
-};
-
 /// The columns that a delivery needs.
 struct NaiveEvent {
   std::int64_t id{0};
@@ -41,7 +36,7 @@ struct NaiveEvent {
 
 class NaiveLoop final : public OutboxLoop {
  public:
-  NaiveLoop(const std::filesystem::path& file, const NaiveOptions& options);
+  NaiveLoop(const std::filesystem::path& file, bool full_sync);
   static void create(const std::filesystem::path& file);
 
   void append(std::span<const NewEvent> events) override;

@@ -55,7 +55,7 @@ PlainSql::PlainSql(const Context& context, const std::filesystem::path& file) {
     return;
   }
   sql_ = connect_to_sqlite(file, context.full_sync);
-  sqlite_inserter_ = std::make_unique<NaiveLoop>(file, NaiveOptions{.full_sync = context.full_sync});
+  sqlite_inserter_ = std::make_unique<NaiveLoop>(file, context.full_sync);
 }
 
 void PlainSql::insert(std::span<const NewEvent> events) {

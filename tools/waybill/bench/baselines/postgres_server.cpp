@@ -1,13 +1,7 @@
 // The PostgreSQL side of `waybill bench`: it creates and drops a run's schemas, and has the hand-written baseline loop.
 
-#include <unistd.h>
-
-#include <iterator>
-#include <sstream>
-
 #include "baselines/postgres_client.hpp"
 #include "interrupt.hpp"
-#include "process.hpp"
 #include "server.hpp"
 #include "waybill/backends/open.hpp"
 
@@ -65,27 +59,6 @@ class NaivePostgresLoop final : public OutboxLoop {
   PostgresClient client_;
 };
 
-/// Returns the fields of /proc/PID/stat from the third on, or none if there is no such process.
-std::vector<std::string> proc_stat_fields(const std::string& pid) {
-  const std::string line = first_line("/proc/" + pid + "/stat");
-  std::istringstream words(line.substr(line.rfind(')') + 1));
-  return {std::istream_iterator<std::string>(words), {}};
-}
-
-/// Returns the CPU seconds of a process and of its children, running or ended.
-double process_tree_cpu_seconds(const std::string& parent) {
-  constexpr std::size_t kParent = 1;
-  constexpr std::size_t kFirstTime = 11;  // These are utime, stime, cutime and cstime.
-  double ticks = 0;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc")) {
-    const std::string pid = entry.path().filename();
-    const std::vector<std::string> fields = proc_stat_fields(pid);
-    if (fields.size() < kFirstTime + 4 || (pid != parent && fields[kParent] != parent)) continue;
-    for (std::size_t at = kFirstTime; at < kFirstTime + 4; ++at) ticks += std::stod(fields[at]);
-  }
-  return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
-}
-
 class PostgresServer final : public DatabaseServer {
  public:
   explicit PostgresServer(Url url) : url_(std::move(url)) {
@@ -125,34 +98,6 @@ class PostgresServer final : public DatabaseServer {
     Url url = url_;
     std::erase_if(url.query, [](const auto& option) { return option.first == "schema"; });
     PostgresClient(url).run("VACUUM " + database_name_of(file) + ".biz_outbox_event");
-  }
-
-  /// Returns the CPU time of all the server's processes, or nullopt if they are not on this machine. It finds them
-  /// through this connection's backend, whose parent (`fields[1]`) is the postmaster.
-  [[nodiscard]] std::optional<double> cpu_seconds_once_idle(const File& file) const override {
-    PostgresClient client(url_);
-    const PostgresClient::Row own = client.query("SELECT pg_backend_pid(), inet_client_port()").front();
-    // If the server runs elsewhere, its pid may belong to an unrelated process here. The real backend shows this
-    // connection's client port in its process title, or [local] for a Unix socket.
-    const std::string title = first_line("/proc/" + own[0] + "/cmdline");
-    const std::string peer = own[1].empty() ? "[local]" : "(" + own[1] + ")";
-    const std::vector<std::string> fields = proc_stat_fields(own[0]);
-    if (!title.starts_with("postgres") || title.find(peer) == std::string::npos || fields.size() < 2)
-      return std::nullopt;
-    wait_until_idle(file);
-    return process_tree_cpu_seconds(fields[1]);
-  }
-
-  [[nodiscard]] std::shared_ptr<void> hold_snapshot(const File& file) const override {
-    auto client = std::make_shared<PostgresClient>(url_of(file));
-    client->run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
-    return client;
-  }
-
-  [[nodiscard]] std::uint64_t deadlocks(const File& /*file*/) const override {
-    PostgresClient client(url_);
-    return std::stoull(
-        client.query("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()").front().front());
   }
 
   [[nodiscard]] SqlRunner connect(const File& file) const override {

@@ -228,7 +228,7 @@ std::vector<double> rates_with_immediate_purge(Context& context) {
     const Store store = open_store(context.store.url_of(file));
     change_rules(*store.connect(), {{"purge-after", "1s"}});
     SteadyLoad load(context, store, file, {});
-    const auto work = [&] { interruptible_sleep(std::chrono::seconds{3 * context.sizes.contention_seconds}); };
+    const auto work = [&] { interruptible_sleep(std::chrono::seconds{context.sizes.commit_seconds}); };
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: with purge-after=1s, round " + std::to_string(round));
       rates.push_back(load.run_during(kUnlimitedRate, work).delivery_rate);

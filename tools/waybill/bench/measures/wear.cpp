@@ -97,12 +97,11 @@ void compare_disk_cost(Context& context, const BenchStoreFactory& store, std::si
   const ComparedStoreFiles files{context.workspace.unique_path("ours"), context.workspace.unique_path("naive")};
   store.create(files.waybill_file);
   NaiveLoop::create(files.baseline_file);
-  const NaiveOptions options{context.full_sync, false};
   const DiskCostPerEvent ours = measure_disk_cost(
       [&] { return std::make_unique<WaybillLoop>(store.open(files.waybill_file), Ordering::aggregate); }, batches,
       batch);
-  const DiskCostPerEvent naive =
-      measure_disk_cost([&] { return std::make_unique<NaiveLoop>(files.baseline_file, options); }, batches, batch);
+  const DiskCostPerEvent naive = measure_disk_cost(
+      [&] { return std::make_unique<NaiveLoop>(files.baseline_file, context.full_sync); }, batches, batch);
   remove_database(files.waybill_file);
   remove_database(files.baseline_file);
   const auto add = [&](const std::string& what, const char* unit, double DiskCostPerEvent::*figure) -> Measurement& {

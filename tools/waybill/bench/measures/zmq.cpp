@@ -158,6 +158,21 @@ void run_relay(const Context& context, const PublisherEndpoints& endpoints, cons
   static_cast<void>(runner.run());
 }
 
+/// Appends `count` events with a few milliseconds between them, and returns monotonic_ns() of each commit.
+std::vector<std::int64_t> append_with_pauses(Context& context, IEventRepository& store, std::size_t count) {
+  std::vector<std::int64_t> committed_at;
+  EventGenerator samples;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (i % 100 == 0) context.progress("ZeroMQ latency: " + std::to_string(i) + " of " + std::to_string(count));
+    const NewEvent event = samples.next_event();
+    static_cast<void>(store.append({&event, 1}));
+    committed_at.push_back(monotonic_ns());
+    // The pauses are uneven, so that they do not fall in step with any polling interval.
+    interruptible_sleep(std::chrono::microseconds(5000 + 37 * (i * 7919 % 200)));
+  }
+  return committed_at;
+}
+
 std::vector<double> delivery_latencies_ms(Context& context, const std::filesystem::path& file) {
   const PublisherEndpoints endpoints(context);
   ProcessShared<FanOutState> shared;
@@ -166,7 +181,7 @@ std::vector<double> delivery_latencies_ms(Context& context, const std::filesyste
   reader.wait_until([&] { return shared->ready[0].load(); }, kChildTimeout, "the subscriber was there");
   const auto repository = context.store.open(file);
   const std::size_t count = std::min(context.sizes.latency_samples, kMaxLatencySamples);
-  const std::vector<std::int64_t> committed_at = append_with_pauses(context, *repository, count, "ZeroMQ latency");
+  const std::vector<std::int64_t> committed_at = append_with_pauses(context, *repository, count);
   reader.wait_until([&] { return shared->received[0] >= count; }, kChildTimeout, "it had every event");
   std::vector<double> milliseconds;
   for (std::size_t i = 0; i < count; ++i)
