@@ -1,4 +1,4 @@
-// Retries and probes under the default policy. tests/trials/simulation/outage judges their times.
+// Retries and probes under the default policy. tests/trials/simulation judges their times.
 
 #include "engine/subscription_fixture.hpp"
 #include "waybill/forwarding_repository.hpp"
