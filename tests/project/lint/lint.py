@@ -108,7 +108,8 @@ def commands(files: list[str]) -> Iterator[list[str]]:
     for suffix, among, command in [
         (".sh", files, "shellcheck"),
         (".py", files, "ruff check --no-cache --line-length 120 --target-version py311 --select E,F,B,PLE"),
-        (".py", sources, f"mypy --strict --scripts-are-modules --follow-imports silent --cache-dir {WORK}/mypy"),
+        (".py", sources, "mypy --strict --scripts-are-modules --no-namespace-packages --follow-imports silent "
+                         f"--cache-dir {WORK}/mypy"),
         (".js", others, f"eslint --config {WORK}/eslint.config.mjs"),
     ]:
         if chosen := [name for name in among if language(name) == suffix]:

@@ -26,7 +26,8 @@ class Ci(unittest.TestCase):
         for name in (".ci/run", ".ci/order.py", ".ci/paths.txt", "tests/subjects.txt"):
             (self.root / name).parent.mkdir(exist_ok=True)
             shutil.copy(ROOT / name, self.root / name)
-        for name in ("tools/test", "tools/dev/lint", "tools/site", "tools/device", "tests/project/tidy/compile_alone.py"):
+        for name in ("tools/test", "tools/dev/lint", "tools/site", "tools/device",
+                     "tests/project/tidy/compile_alone.py"):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(TOOL)
             (self.root / name).chmod(0o755)

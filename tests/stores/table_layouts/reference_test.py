@@ -21,7 +21,8 @@ from tests.support.testkit import (LOG_OPTIONS, NO_SYNC_OPTIONS, TOOLS, WAYBILL,
                                    new_folder, run)
 
 STATEMENTS = {name: text for folder in ("mysql", "adopted") for name, text in re.findall(
-    r'string_view k(\w+) = R"\((.*?)\)";', (ROOT / "tests/stores" / folder / "seed_statements.hpp").read_text(), re.DOTALL)}
+    r'string_view k(\w+) = R"\((.*?)\)";',
+    (ROOT / "tests/stores" / folder / "seed_statements.hpp").read_text(), re.DOTALL)}
 # The reference describes this table by its entity alone.
 STATEMENTS["DomainTable"] = """CREATE TABLE domain_event_outbox (event_id VARCHAR(36) PRIMARY KEY,
     aggregate_type VARCHAR(64) NOT NULL, aggregate_id VARCHAR(64) NOT NULL, event_name VARCHAR(128) NOT NULL,

@@ -14,7 +14,6 @@ import unittest
 from pathlib import Path
 
 from tests import ROOT
-from tests import ROOT
 from tests.project.package.helm.cluster import Cluster, Refused
 from tests.project.package.helm.pod import Pod, make_image
 from tests.support.testkit import LOG_OPTIONS, TOOLS, Events, Receiver, Server, changed, run, sql
