@@ -6,10 +6,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from tests import ROOT
+
 from .waiting import PATIENCE
 
-TOOLS = Path(__file__).resolve().parents[3] / "tools"
-WAYBILL = os.environ.get("WAYBILL_COMMAND") or str(TOOLS.parent / "build/release/bin/waybill")
+TOOLS = ROOT / "tools"
+WAYBILL = os.environ.get("WAYBILL_COMMAND") or str(ROOT / "build/release/bin/waybill")
 
 
 def run(*words, stdin="", status=0, **how):
