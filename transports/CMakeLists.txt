@@ -21,8 +21,8 @@ add_subdirectory(src/sources)
 if(WAYBILL_BUILD_COMMAND AND WAYBILL_WITH_HANDLERS)
   add_subdirectory(src/local/handler_pipe)
 endif()
-# A program can replace the list of brokers, as tests/unit/sources does, or the HTTP client, as the simulation does, only if
-# that is an object of its own.
+# A program can replace the list of brokers, as tests/unit/sources does, or the HTTP client, as the simulation does,
+# only if that is an object of its own.
 set_source_files_properties(src/brokers/catalog.cpp src/http/http_client.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # The switch WAYBILL_WITH_<name> for src/brokers/<name>/; by default it is on where the client's header is found. The

@@ -1,7 +1,7 @@
 #pragma once
 // The storage operations that a store supplies for write-once delivery, in which a relay reads new events without
 // claiming them and updates each row only once, afterwards (docs/concepts/write-once.md). The logic is all in
-// core/src/write_once/. This header is internal.
+// core/src/engine/write_once/. This header is internal.
 
 #include <functional>
 #include <span>

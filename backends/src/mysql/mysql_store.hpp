@@ -1,5 +1,5 @@
 #pragma once
-// The store for MySQL and MariaDB. Most of it is shared with PostgreSQL, in remote/. This file declares the rest.
+// The store for MySQL and MariaDB. Most of it is shared with PostgreSQL, in sql/remote/. This file declares the rest.
 
 #include "mysql/mysql_connection.hpp"
 #include "mysql/mysql_digits.hpp"

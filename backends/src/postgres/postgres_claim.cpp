@@ -2,7 +2,7 @@
 //
 // It serves the usual case, in which all deliveries have succeeded and the first new events can be taken as they are.
 // In any other case the statement `claim_new` (sql/postgres/queries/claim.sql) takes nothing, and the general code in
-// remote/ does the claim. After such a miss the fast path is skipped for a growing number of claims.
+// sql/remote/ does the claim. After such a miss the fast path is skipped for a growing number of claims.
 //
 // To settle an event is to record the outcome of its delivery. The "floors" are the ids at which a claim's index scans
 // start: see postgres_floors.hpp.

@@ -1,5 +1,5 @@
-// Opens a PostgreSQL store, and implements the parts of it that are not shared with MySQL (in remote/), such as what it
-// knows of time zones.
+// Opens a PostgreSQL store, and implements the parts of it that are not shared with MySQL (in sql/remote/), such as
+// what it knows of time zones.
 
 #include "postgres/postgres_store.hpp"
 

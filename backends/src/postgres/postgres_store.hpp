@@ -1,5 +1,5 @@
 #pragma once
-// The store for PostgreSQL. Most of it is shared with MySQL, in remote/. This file declares the rest, including the
+// The store for PostgreSQL. Most of it is shared with MySQL, in sql/remote/. This file declares the rest, including the
 // operations that replace those of sql/remote/remote_operations.hpp.
 
 #include "postgres/postgres_connection.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// The interface through which the code in common/ uses a SQLite, MySQL or PostgreSQL store.
+// The interface through which the shared SQL uses a SQLite, MySQL or PostgreSQL store.
 
 #include "sql/claim/refused_row_state.hpp"
 #include "sql/table.hpp"

@@ -2,6 +2,8 @@
 // The operations of the SQLite store. repository/sql_repository.hpp calls them and describes their contract.
 
 #include "common/requests.hpp"
+#include "core/internal/clock_watch.hpp"
+#include "core/internal/write_once_table.hpp"
 #include "sql/deletion.hpp"
 #include "sql/removal_scope.hpp"
 #include "sql/times/store_times.hpp"

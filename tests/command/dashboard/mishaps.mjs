@@ -165,7 +165,8 @@ export async function bannerInSight(context) {
 }
 
 export async function adviceInChinese(context) {
-  const source = (name) => readFileSync(new URL(`../../../core/src/admin/${name}.cpp`, import.meta.url), "utf8");
+  const source = (name) =>
+    readFileSync(new URL(`../../../core/src/features/health/${name}.cpp`, import.meta.url), "utf8");
   const given = [
     ...source("cures").matchAll(/\},\s+"([^"]+)"\},|return "([^"]+)";\n\}\n\n\} {2}\/\/ namespace waybill/g),
     ...source("losses").matchAll(/,\n +"([^"]+)"\)\);/g),

@@ -35,7 +35,7 @@ Exit status: 0 all were noticed; 1 some were not; 2 wrong usage.
 
 Examples:
   tools/dev/guards core/src transports/src/source --seed 7
-  tools/dev/guards core/src/write_once --count 0 --subject engine
+  tools/dev/guards core/src/engine/write_once --count 0 --subject engine
   tools/dev/guards core/src --only core/src/engine/flow/outage_watch.cpp:84
 """
 

@@ -32,8 +32,8 @@ def released_path(name: str) -> str:
 def new_files() -> list[str]:
     added = git("diff", RELEASED, "--name-only", "--find-renames", "-l0", "--diff-filter=A")
     # A released file of these folders is the same file in any subfolder, however much it has changed.
-    for folder in (DASHBOARD, "core/src/", "backends/src/common/", "backends/src/sqlite/"):
-        released = set(git("ls-tree", "--name-only", RELEASED + ":" + folder))
+    for folder in (DASHBOARD, "core/", "backends/", "transports/"):
+        released = {Path(name).name for name in git("ls-tree", "-r", "--name-only", RELEASED + ":" + folder)}
         added = [name for name in added if not (name.startswith(folder) and Path(name).name in released)]
     released = set(git("ls-tree", "-r", "--name-only", RELEASED))
     added = [name for name in added if released_path(name) not in released]
@@ -80,7 +80,7 @@ def clang_tidy(files: list[str]) -> Iterator[list[str]]:
     only = "|".join(re.escape(name) + "$" for name in files)
     # A neighbour may belong to a target that uses fewer of the libraries.
     public = [f"-I{Path(folder).resolve()}"
-              for folder in ("core/include", "backends/include", "transports/include", "tests",
+              for folder in (".", "core/include", "backends/include", "transports/include", "tests",
                              "tests/unit", "tests/stores", "tests/command", "tests/trials")]
     for number, ((flags, _), paths) in enumerate(units.items()):
         unit = WORK / f"unit_{number}.cpp"

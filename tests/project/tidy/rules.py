@@ -48,10 +48,11 @@ TESTED_DIRECTLY = {"tests/stores/backends/sharing_test.cpp": "backends/src/sqlit
                    "tests/unit/sources/delivered_rows_test.cpp": "transports/src/features/log/delivered_rows.hpp",
                    "tests/unit/sources/log_parsers/binlog_history_test.cpp":
                        "backends/src/features/log/mysql/binlog_history.hpp",
-                   "tests/unit/sources/log_parsers/wal_history_test.cpp": "backends/src/features/log/postgres/wal_history.hpp",
+                   "tests/unit/sources/log_parsers/wal_history_test.cpp":
+                       "backends/src/features/log/postgres/wal_history.hpp",
                    "tests/trials/simulation/http_client.cpp": "transports/src/http/http_client.hpp",
                    "tests/unit/engine/flow_control_fixture.hpp": "core/src/engine/flow/flow_control.hpp",
-                   "tests/unit/engine/gate_driver.hpp": "core/src/flow/",
+                   "tests/unit/engine/gate_driver.hpp": "core/src/engine/flow/",
                    "tests/unit/engine/age_limit_test.cpp": "core/src/engine/relay/age_limit.hpp",
                    "tests/unit/engine/destination_flow_test.cpp": "core/src/engine/flow/outage_note.hpp",
                    "tests/unit/engine/failure_run_test.cpp": "core/src/engine/flow/outage_note.hpp",
@@ -70,9 +71,19 @@ TESTED_DIRECTLY = {"tests/stores/backends/sharing_test.cpp": "backends/src/sqlit
 MODULE_PREFIXES = ("waybill/backends/", "waybill/transports/", "waybill_sql_")
 # The one header for applications. It includes all modules, so no module may include it.
 UMBRELLA = "waybill/waybill.hpp"
-# The folders of core/src, from the bottom. One may include those of its own layer and of those below.
-LAYERS = (("base", "process"), ("url",), ("event", "codec"), ("store", "rules"), ("flow",), ("relay",),
-          ("subscriptions", "write_once"), ("control",), ("admin", "reconcile"), ("runner",), ("service",))
+# The folders of each module's src/, from the bottom. One may include those of its own layer and of those below. The
+# empty name stands for the sources at the top, which wire the module.
+LAYERS = {
+    "core": (("base",), ("engine/event", "engine/codec"), ("engine/store", "engine/rules"), ("engine/flow",),
+             ("engine/relay",), ("engine/write_once",), ("engine/control",), ("engine/runner",), ("features",),
+             ("service",)),
+    "backends": (("common", "sql"), ("memory", "sqlite", "mysql", "postgres", "features", "repository", "")),
+    "transports": (("common", "http", "zmq", "local", "brokers", "sources"), ("features", "")),
+}
+# A header outside src/ belongs to the folder with the source of its name. These of core's features have no such source.
+FEATURE_HEADERS = ("admin", "backlog_age", "owed_events", "subscription_commands", "subscription_secrets")
+# Stores and transports register themselves through it.
+COMPONENTS = "components.hpp"
 # Users implement and wrap this interface. A new ability of stores goes into StoreServices.
 REPOSITORY, REPOSITORY_METHODS = "core/include/waybill/event_repository.hpp", 22
 
@@ -94,10 +105,11 @@ TOO_NEW_HEADERS = ("format", "expected", "source_location")
 
 # The domain and Relay get time, chance and settings as arguments. These files exist to supply them.
 SUPPLIERS = ("time.cpp", "appender.cpp", "appender.hpp", "owner.cpp", "running.hpp", "event_no.cpp",
-             "core/internal/threads.hpp", "engine/store/default_services.cpp", "features/admin/late_cancel_detector.cpp",
-             "features/admin/route_commands.cpp", "features/reconcile/purge_aggregate.cpp")
-SUPPLIER_FOLDERS = ("core/src/runner/", "core/src/service/", "core/src/control/", "core/src/process/",
-                    "core/internal/periodic_task.hpp")
+             "internal/threads.hpp", "periodic_task.hpp", "periodic_task.cpp", "store/default_services.cpp",
+             "admin/late_cancel_detector.cpp", "admin/route_commands.cpp", "reconcile/purge_aggregate.cpp",
+             "retention/background_maintenance.cpp", "subscriptions/subscription_service.cpp")
+SUPPLIER_FOLDERS = ("core/src/base/process/", "core/src/engine/control/", "core/src/engine/runner/",
+                    "core/src/service/")
 AMBIENT = re.compile(
     r"\b(system_clock|steady_clock|high_resolution_clock)::now\b|\bsleep_(for|until)\b|\b(u|nano)?sleep\s*\("
     r"|\brandom_device\b|\b(secure_)?getenv\b|\bstd::j?thread\b|\bstd::async\b|\bgettimeofday\b|\bclock_gettime\b"
@@ -221,22 +233,52 @@ def _owner_of_private(source, name, paths):
     return None
 
 
+def _layer_folder(path: str) -> str:
+    """The name in LAYERS of the folder that a file of src/ lies in."""
+    folders = path.split("/")[2:-1]
+    return "/".join(folders[:2] if folders[:1] == ["engine"] else folders[:1])
+
+
 def check_layers(sources: list[Source]) -> Iterator[Finding]:
-    """In flow/ and relay/ this covers public headers too: each belongs to the folder with the source of its name."""
-    height = {folder: number for number, folders in enumerate(LAYERS) for folder in folders}
-    inside = [(source, *source.path.split("/")[2:]) for source in sources
-              if re.fullmatch(r"core/src/\w+/[^/]+", source.path)]
-    home = {name.removesuffix(".cpp"): folder for _, folder, name in inside if name.endswith(".cpp")}
-    for source, folder, _ in inside:
-        if folder not in height:
-            yield Finding(source.path, 1, f"core/src/{folder} has no place in LAYERS")
+    """The direction of includes: the engine and the shared SQL know no feature, and no feature knows the service.
+
+    Among the layers of core's engine, only flow/ and relay/ are also held to it for headers outside src/, since those
+    have the vocabulary of all layers.
+    """
+    files = {source.path: source for source in sources if source.is_cpp and source.module in MODULES}
+    homes = {(path.split("/")[0], posixpath.basename(path)[:-4]): _layer_folder(path)
+             for path in files if "/src/" in path and path.endswith(".cpp")}
+    homes.update({("core", name): "features" for name in FEATURE_HEADERS})
+
+    def home(path: str) -> str | None:
+        if "/src/" in path:
+            return _layer_folder(path)
+        return homes.get((path.split("/")[0], posixpath.basename(path)[:-4]))
+
+    for path, source in files.items():
+        height = {folder: number for number, layer in enumerate(LAYERS[source.module]) for folder in layer}
+        own = home(path)
+        if path == f"core/include/{UMBRELLA}":
+            continue
+        if own is None:
+            own = LAYERS[source.module][0][0]  # Anyone may include such a header, so it lies at the bottom.
+        if own not in height:
+            yield Finding(path, 1, f"{source.module}/src/{own} has no place in LAYERS")
             continue
         for line, name in includes(source):
-            used = name.split("/")[0]
-            if used == "waybill" and folder in ("flow", "relay"):
-                used = home.get(posixpath.basename(name).removesuffix(".hpp"), "")
-            if height.get(used, 0) > height[folder]:
-                yield Finding(source.path, line, f"{folder}/ may not know {name}, since {used}/ is built on it")
+            target = next((one for one in (f"{source.module}/src/{name}", name, f"{source.module}/include/{name}",
+                                           f"core/include/{name}") if one in files), None)
+            used = home(target) if target and name != COMPONENTS else None
+            if target is None or used is None:
+                continue
+            if not target.startswith(source.module + "/"):
+                is_wrong = path.startswith("backends/src/") and height[own] == 0 and used in ("features", "service")
+            elif "/src/" in target or own in ("engine/flow", "engine/relay") or used in ("features", "service"):
+                is_wrong = height.get(used, 0) > height[own] and (source.module == "core" or "/src/" in path)
+            else:
+                is_wrong = False
+            if is_wrong:
+                yield Finding(path, line, f"{own}/ may not know {name}, since {used}/ is built on it")
 
 
 def check_repository(sources: list[Source]) -> Iterator[Finding]:
@@ -320,6 +362,7 @@ def check_ambient(sources):
                               "come into core's domain as arguments")
 
 
+_THREADS = "core/internal/threads.hpp"
 _THREAD_START = re.compile(r"\bstd::j?thread(\s+\w+)?\s*[({]\s*\[|\bstd::async\b|\bpthread_create\b"
                            r"|\bthreads_\.emplace_back\b")
 
@@ -327,7 +370,7 @@ _THREAD_START = re.compile(r"\bstd::j?thread(\s+\w+)?\s*[({]\s*\[|\bstd::async\b
 def check_threads(sources: list[Source]) -> Iterator[Finding]:
     for source in sources:
         is_product = source.module in MODULES or source.path.startswith("tools/waybill/")
-        if not (source.is_cpp and is_product) or "/bench/" in source.path or source.path.endswith("core/internal/threads.hpp"):
+        if not (source.is_cpp and is_product) or "/bench/" in source.path or source.path == _THREADS:
             continue
         for number, line in enumerate(without_text(source.text).splitlines(), 1):
             if _THREAD_START.search(line):
@@ -370,8 +413,9 @@ def check_markup(sources):
                 yield Finding(source.path, line, f"{match.group(0)}: text becomes text nodes, never HTML or code")
 
 
-_TABLES_OWN = re.compile(r"backends/src/(common/(adopted/.*|features/adopted/column_times.cpp)|\w+/\w+_(table|dialect)\.cpp)")
-_ADOPTED = re.compile(r"\b[Aa]dopted")
+_TABLES_OWN = re.compile(r"backends/src/(features/.*|\w+/\w+_(table|dialect)\.cpp)")
+# A dialect supplies the SQL for the time columns of such a table, whether the store has one or not.
+_ADOPTED = re.compile(r"\b[Aa]dopted(?!/column_times)")
 
 
 def check_adopted(sources):
@@ -384,7 +428,8 @@ def check_adopted(sources):
                               "only a table's own files know whether it is adopted: ask backends::Table")
 
 
-_SHARED_BY_STORES = ("backends/src/common/", "backends/src/remote/")
+_SHARED_BY_STORES = ("backends/src/common/", "backends/src/sql/", "backends/src/repository/",
+                     "backends/src/features/adopted/")
 _DATABASE = re.compile(r"sqlite|mysql|mariadb|postgres|libpq|(?-i:\bP[QG][a-z]\w+)", re.I)
 # A dialect can also be recognised by its address, its type or one of its constants.
 _WHICH_DIALECT = re.compile(r"\bdialect_?\s*[=!]=|[=!]=\s*&?[\w.>()-]*\bdialect\b|\bis_(server|file)\b"

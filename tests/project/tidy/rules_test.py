@@ -124,9 +124,9 @@ class MarkupRules(unittest.TestCase):
 
 class AdoptedRules(unittest.TestCase):
     def test_only_a_tables_own_files_know_whether_it_is_adopted(self):
-        text = '#include "features/adopted/adopted_store.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
+        text = '#include "features/adopted/a.hpp"\nif (adopted_) f();\ng("adopted");  // adopted\nAdoptedStore a;\n'
         for path, lines in (("mysql/mysql_claim.cpp", [1, 2, 4]), ("mysql/mysql_table.cpp", []),
-                            ("features/adopted/adopted_sql.cpp", [])):
+                            ("features/adopted/adopted_table.cpp", [])):
             findings = found(rules.check_adopted, Source(f"backends/src/{path}", text))
             self.assertEqual([line for _, line in findings], lines)
 
@@ -136,7 +136,7 @@ class DialectRules(unittest.TestCase):
         text = ('#include "mysql/mysql_api.hpp"\nif (kind == Kind::sqlite) f();\nif (driver.dialect == other) f();\n'
                 'PQclear(result);\nif (dialect.traits().now == "?1") f();\n'
                 'if (dialect.traits().unsigned_ids) f("MySQL");  // SQLite has none.\n')
-        for path, lines in (("common/a.cpp", [1, 2, 3, 4, 5]), ("remote/a.hpp", [1, 2, 3, 4, 5]), ("mysql/a.cpp", [])):
+        for path, lines in (("common/a.cpp", [1, 2, 3, 4, 5]), ("sql/remote/a.hpp", [1, 2, 3, 4, 5]), ("mysql/a.cpp", [])):
             findings = found(rules.check_dialects, Source(f"backends/src/{path}", text))
             self.assertEqual([line for _, line in findings], lines)
 
@@ -152,12 +152,33 @@ class TextRemoval(unittest.TestCase):
 
 
 class CentreRules(unittest.TestCase):
+    def check_layers(self, path, names, lines):
+        others = [Source(one, "") for one in (
+            "core/src/engine/codec/json.hpp", "core/src/service/plan.hpp", "core/src/engine/runner/relay_runner.cpp",
+            "core/include/waybill/relay_runner.hpp", "core/src/features/health/verdict.cpp",
+            "core/include/waybill/verdict.hpp", "core/include/waybill/admin.hpp", "backends/src/sqlite/file.hpp",
+            "backends/src/features/log/reader.hpp", "transports/src/features/shaping/shaping.hpp")]
+        source = Source(path, "".join(f'#include "{name}"\n' for name in names))
+        self.assertEqual([line for _, line in found(rules.check_layers, source, *others)], lines, path)
+
     def test_a_folder_of_the_core_knows_none_above_it(self):
-        text = '#include "codec/json.hpp"\n#include "service/plan.hpp"\n#include "waybill/relay_runner.hpp"\n'
-        runner = Source("core/src/engine/runner/relay_runner.cpp", "")
-        for folder, lines in (("relay", [2, 3]), ("runner", [2]), ("service", []), ("misc", [1])):
-            findings = found(rules.check_layers, Source(f"core/src/{folder}/a.cpp", text), runner)
-            self.assertEqual([line for _, line in findings], lines)
+        names = ("engine/codec/json.hpp", "service/plan.hpp", "waybill/relay_runner.hpp")
+        for folder, lines in (("engine/relay", [2, 3]), ("engine/runner", [2]), ("features/health", [2]),
+                              ("service", []), ("misc", [1]), ("engine/misc", [1])):
+            self.check_layers(f"core/src/{folder}/a.cpp", names, lines)
+
+    def test_the_engine_reaches_no_feature_through_a_public_header(self):
+        names = ("waybill/verdict.hpp", "waybill/admin.hpp")
+        for path, lines in (("core/src/engine/runner/a.cpp", [1, 2]), ("core/internal/a.hpp", [1, 2]),
+                            ("backends/src/sql/a.cpp", [1, 2]), ("core/src/features/admin/a.cpp", []),
+                            ("backends/src/repository/a.cpp", [])):
+            self.check_layers(path, names, lines)
+
+    def test_shared_code_knows_no_feature_and_no_store(self):
+        for folder, lines in (("sql/remote", [1, 2]), ("common", [1, 2]), ("repository", []), ("features/setup", [])):
+            self.check_layers(f"backends/src/{folder}/a.cpp", ("sqlite/file.hpp", "features/log/reader.hpp"), lines)
+        for path, lines in (("transports/src/http/a.cpp", [1]), ("transports/src/a.cpp", [])):
+            self.check_layers(path, ("features/shaping/shaping.hpp",), lines)
 
     def test_only_applications_include_the_header_that_includes_all(self):
         for path, lines in (("backends/src/a.cpp", [1]), ("tests/project/consumer/a.cpp", [])):

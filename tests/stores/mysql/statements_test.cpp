@@ -251,9 +251,10 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
   block_init();
   const std::set<std::string> texts = take_sent_statements();
   for (const sql::mysql::Named& query : sql::mysql::kQueries) {
-    // These need a huge backlog, a deleted event or an existing table. tests/stores/sql runs each against its model.
-    const std::set<std::string_view> elsewhere{"has_more_unsettled", "next_slice",        "count_slice",
-                                               "count_backlog",      "count_in_one_pass", "sample_waiting"};
+    // These need a huge backlog or table of locks, a deleted event or an existing table. tests/stores/sql runs each
+    // against its model.
+    const std::set<std::string_view> elsewhere{"has_more_unsettled", "next_slice",     "count_slice", "count_backlog",
+                                               "count_in_one_pass",  "sample_waiting", "forget_locks"};
     if (elsewhere.contains(query.name)) continue;
     INFO(query.name << ": no method sends it, or this tour lacks that method");
     const bool is_fragment = query.name.starts_with("unqueued") || query.name == "queue_front" ||

@@ -38,14 +38,13 @@ waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulat
 target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources engine/flow/flow_control.cpp engine/flow/flow_limits.cpp engine/flow/gate.cpp engine/store/event_repository.cpp engine/event/lifecycle.cpp
-  engine/relay/relay.cpp engine/event/retry_policy.cpp engine/write_once/new_event_queue.cpp engine/write_once/settlements.cpp engine/write_once/shared.cpp
-  engine/relay/batch_sender.cpp engine/relay/pending_settlements.cpp engine/relay/lane.cpp engine/relay/window.cpp
-  engine/store/store_logic.cpp engine/relay/in_flight.cpp engine/relay/lane_settlements.cpp)
+set(core_sources event/lifecycle event/retry_policy flow/flow_control flow/flow_limits flow/gate relay/batch_sender
+  relay/in_flight relay/lane relay/pending_settlements relay/relay relay/window store/event_repository store/store_logic
+  write_once/connection write_once/new_event_queue write_once/shared)
 set(backend_sources memory/memory_repository.cpp memory/memory_waits.hpp sqlite/space/sqlite_buffer.cpp
   sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp sql/statements.cpp sqlite/sqlite_writer.cpp
   sql/claim/claim_passes.cpp)
-list(TRANSFORM core_sources PREPEND core/src/)
+list(TRANSFORM core_sources REPLACE ".+" "core/src/engine/\\0.cpp")
 list(TRANSFORM backend_sources PREPEND backends/src/)
 set(mutated "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated}")
@@ -55,7 +54,7 @@ foreach(source IN LISTS core_sources backend_sources)
   list(APPEND copies "${mutated}/${name}")
 endforeach()
 set(selection core/internal/claim_selection.hpp)
-list(APPEND core_sources core/include/${selection})
+list(APPEND core_sources ${selection})
 list(APPEND copies "${mutated}/${selection}")
 file(GLOB queries CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/sql/sqlite/queries/*.sql")
 set(originals ${core_sources} ${backend_sources})
@@ -88,8 +87,9 @@ foreach(module IN ITEMS core backends)
   waybill_test_code(${target} -w)
   target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:waybill_${module},COMPILE_DEFINITIONS>)
   waybill_test_headers(${target} PRIVATE)
+  target_include_directories(${target} BEFORE PRIVATE "${mutated}")
   target_include_directories(${target} PRIVATE
-    "${mutated}" "${folder}/src/memory" $<TARGET_PROPERTY:waybill_${module},INCLUDE_DIRECTORIES>)
+    "${folder}/src/memory" $<TARGET_PROPERTY:waybill_${module},INCLUDE_DIRECTORIES>)
   add_dependencies(${target} waybill_${module})
   set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
   target_sources(waybill_mutants_tests PRIVATE $<TARGET_OBJECTS:${target}>)

@@ -5,7 +5,7 @@
 // add_content() collects the events of a batch's messages, and the refusals between them. write_events() appends the
 // events in order, and adds the store's own refusals. Before each append, store_refusals_before() stores the refusals
 // up to there as dead events, and advances `stored_messages_`, the number of messages that may be acknowledged.
-// refusal_sink.cpp has the part for refusals, and row_sink.cpp that for the rows of a database's log.
+// Later parts deal with refusals, and with the rows of a database's log.
 
 #include "sources/message_sink.hpp"
 

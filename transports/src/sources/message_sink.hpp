@@ -91,7 +91,7 @@ class MessageSink {
   [[nodiscard]] bool differs_only_by_path(std::size_t at);
   void pass_unseen_to_inbox_callback(std::size_t first, std::size_t end);
 
-  // These are in refusal_sink.cpp.
+  // These set refused messages aside.
   void name_aggregates_by_keys(std::span<const brokers::Message> messages);
   void plan_transactions();
   void mark_possible_conflicts();
@@ -106,7 +106,7 @@ class MessageSink {
   void write_dead(std::span<const NewEvent> dead, std::span<const std::string> reasons,
                   std::span<const std::size_t> next_messages);
 
-  // These are in row_sink.cpp.
+  // These store the rows of a database's log.
   void begin_rows(std::span<LogEvent> rows);
   void add_row(PreparedRow& row);
   void store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std::span<PreparedRow> prepared);

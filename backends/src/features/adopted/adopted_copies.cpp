@@ -1,6 +1,6 @@
 // Implements RowCopies, which serves an application's existing table that has no status column. A trigger copies each
-// new row to a second table, the table of copies, and Waybill delivers from that one. This file describes the copies
-// and checks the trigger; adopted_copies_init.cpp creates both.
+// new row to a second table, the table of copies, and Waybill delivers from that one. This file describes the copies,
+// checks the trigger, and creates both.
 //
 // The SQL is in copies.sql, and render() fills its placeholders. There `t` is the application's table (the "original")
 // and `c` is the table of copies. Besides the key and the mapped columns, a copy has columns of Waybill's: waybill_id,

@@ -92,7 +92,7 @@ class RowCopies {
   [[nodiscard]] bool has_active_copy_trigger(const std::vector<Trigger>& all) const;
   [[nodiscard]] Finding missing_trigger_finding() const;
 
-  // The steps of create_or_update(): adopted_copies_init.cpp.
+  // The steps of create_or_update().
   void execute(const std::string& sql, const std::string& doing);
   /// A field had the column `from_column` of the copies at the last `init`, and now has `to_column`.
   struct MovedField {

@@ -1,10 +1,10 @@
 // Implements AdoptedStore, which claims, finds, appends and purges the events of an application's existing ("adopted")
-// table. adopted_registration.cpp has its search for new rows, and adopted_show.cpp writes their state back.
+// table. Its later parts search for new rows, and write their state back.
 //
 // The table lacks the columns for leases and retries. So each new row is "registered": it gets a row in Waybill's
 // delivery table, on which the statements of rows_ run, and is claimed from there. If the table has no status column,
 // copies_ is set, and table_ is a table of copies that a trigger fills. The statements named adopted_… are in
-// adopted.sql. In them `t` is table_ and `d` the delivery table; adopted_sql.cpp and adopted_keys.cpp explain the
+// adopted.sql. In them `t` is table_ and `d` the delivery table; adopted_table.cpp explains the
 // placeholders, such as {link}, which joins the two.
 
 #include "features/adopted/adopted_store.hpp"

@@ -133,8 +133,8 @@ class AdoptedStore : public Table {
     std::optional<std::int64_t> after_key{};
     std::optional<std::int64_t> last{};
   };
-  /// The functions from here to mark_invalid_rows_dead() add rows to the delivery table and remove them, and are in
-  /// adopted_registration.cpp. The first two return whether unregistered rows may remain.
+  /// The functions from here to mark_invalid_rows_dead() add rows to the delivery table and remove them.
+  /// The first two return whether unregistered rows may remain.
   bool register_before_claim(const ClaimRequest& request, bool waits);
   bool scan_all_and_register(const ClaimRequest& request);
   [[nodiscard]] bool lock_registration(bool waits);
@@ -151,7 +151,7 @@ class AdoptedStore : public Table {
   /// Marks as dead, and returns, the rows that this transaction has found invalid while registering or refreshing them.
   std::vector<Event> mark_invalid_rows_dead();
 
-  /// Writes the state of these events to their rows (adopted_show.cpp, like the next three). An event whose row the
+  /// Writes the state of these events to their rows. An event whose row the
   /// database refuses to change becomes dead, and its id is returned.
   std::vector<std::int64_t> write_back_or_mark_dead(std::span<const std::int64_t> ids, bool are_settled = false);
   /// Writes one event's state back. Returns the database's reason if it refuses that, and otherwise nullopt.

@@ -1,5 +1,5 @@
-// This part checks whether the user's mapping fits an application's existing ("adopted") table,
-// finds the index that serves the search for new rows, and prepares the values of appended events.
+// Implements AdoptedTable. The first part checks whether the user's mapping fits an application's existing ("adopted")
+// table, finds the index that serves the search for new rows, and prepares the values of appended events.
 
 #include "features/adopted/adopted_table.hpp"
 
@@ -329,7 +329,7 @@ std::vector<Finding> AdoptedTable::findings(std::string_view plan) const {
 // delivery table, in which Waybill keeps the delivery state of each row. To "register" a row is to insert its row in
 // `d`. Waybill's statuses appear as numbers: 0 pending, 1 in progress, 2 succeeded, 3 failed and 4 cancelled.
 //
-// build_status_fragments() and build_registration_fragments() below explain their fragments. adopted_keys.cpp builds
+// build_status_fragments() and build_registration_fragments() below explain their fragments. The part on keys builds
 // those about the key, among them {link}, which joins `t` and `d`, and {same}, the condition that the delivery row was
 // made for this very row and not for an earlier one with its key.
 //
@@ -838,7 +838,7 @@ std::string AdoptedTable::undiscoverable_reason_sql() const {
 //
 // Those queries name their table and columns by placeholders, which a TableTexts fills. This file makes one for each
 // kind of query: claims and settlements, searches, and maintenance. `t` is the application's table, and `d` is the
-// delivery table, in which Waybill keeps the delivery state of each row. adopted_sql.cpp explains the fragments in
+// delivery table, in which Waybill keeps the delivery state of each row. An earlier part explains the fragments in
 // braces, such as {source}.
 
 // Makes the outbox's claims and settlements run on the delivery table. A subquery reads from `t` what that table lacks:

@@ -135,7 +135,7 @@ class AdoptedTable {
   }
   [[nodiscard]] std::string constant_template_sql(std::string_view value) const;
 
-  // Keys, event numbers and fingerprints, which identify a row: adopted_keys.cpp.
+  // Keys, event numbers and fingerprints, which identify a row.
   using Column = TableFacts::Column;
   void find_key();
   void build_key_fragments();
@@ -151,7 +151,7 @@ class AdoptedTable {
   [[nodiscard]] std::pair<std::string, std::string> fingerprint_sql_and_prefix() const;
   [[nodiscard]] std::string same_row_condition() const;
 
-  // Where a field comes from: adopted_fields.cpp.
+  // Where a field comes from.
   void resolve_json_path_fields();
   /// Returns the field's column or its part of one, or nullptr.
   [[nodiscard]] const Column* source_column_of(std::string_view name) const;
@@ -167,7 +167,7 @@ class AdoptedTable {
   /// Returns whether append() can store an event so that it is read back the same.
   [[nodiscard]] bool can_round_trip_events() const;
 
-  // Converting values, and detecting invalid ones: adopted_values.cpp.
+  // Converting values, and detecting invalid ones.
   [[nodiscard]] const Column& mapped_column(std::string_view name) const;
   [[nodiscard]] std::string column_value_sql(const Column& theirs) const { return dialect_->column_value_sql(theirs); }
   [[nodiscard]] std::string invalid_text_cases_sql(std::string_view name) const;

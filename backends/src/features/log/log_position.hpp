@@ -122,7 +122,7 @@ struct LogPosition {
   /// again. That proves that the relation was rewritten, as by VACUUM FULL, and not truncated.
   std::map<std::string, std::string> rewritten_relation_files{};
 
-  // Which tables of a pattern are followed; see log_members.cpp.
+  // Which tables of a pattern are followed; see log_reader.cpp.
   /// The followed tables. On PostgreSQL each has its OID, and `publication_coverage` describes exactly these tables.
   std::map<std::string, std::uint64_t> followed_tables{};
   /// The new tables whose first rows are still to be checked. Each has a time in microseconds at which it did not exist

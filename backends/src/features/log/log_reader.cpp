@@ -3,7 +3,7 @@
 // "record") with the followed database. Each reader that takes over raises the position's fencing token.
 //
 // Rows from before the first start, or from a "gap" that the server has discarded from its log, are read from the
-// table. A table's "floor" keeps out the rows that the operator chose to skip (log_scope.cpp). A "reference" finds an
+// table. A table's "floor" keeps out the rows that the operator chose to skip. A "reference" finds an
 // event's row again, and a "milestone" is a batch whose position the caller must save before it reads on.
 
 #include "features/log/log_reader.hpp"

@@ -29,8 +29,6 @@ inline constexpr std::chrono::seconds kLockIdleLimit{60};
 ///   returned.
 ///
 /// The reader may repeat rows. If it finds that rows may have been missed, it reports a loss in the batch, or throws.
-///
-/// The methods are defined in log_reader.cpp, log_scope.cpp (floors and gaps) and log_members.cpp (new tables).
 class LogReader : public ILogReader {
  public:
   /// The SQL and the behaviour that differ between the servers.
@@ -145,7 +143,7 @@ class LogReader : public ILogReader {
   /// Sets the table's floor above all rows that it has now; see LogPosition::skip_floors.
   void record_skip_floor(const std::string& name);
 
-  // The next methods manage the tables of a pattern. log_members.cpp explains "unverified" and "suspended".
+  // The next methods manage the tables of a pattern. The source explains "unverified" and "suspended".
 
   /// Records that a table has appeared whose first rows are still to be checked.
   void mark_unverified(const std::string& name);

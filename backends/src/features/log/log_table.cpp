@@ -51,8 +51,8 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   has_status_ = !backends::RowCopies::are_needed_for(model_);
   if (has_status_) {
     // event_condition_ selects the rows that are events: unfinished or without a status, not deleted, and within the
-    // filter. AdoptedTable supplies that SQL (adopted_sql.cpp). The status "failed" is taken out of the mapping first,
-    // so a row that another sender has given up is not sent, unless that status also means "retry".
+    // filter. AdoptedTable supplies that SQL (adopted_table.cpp). The status "failed" is taken out of the mapping
+    // first, so a row that another sender has given up is not sent, unless that status also means "retry".
     TableModel alive = model_;
     alive.status.failed.clear();
     event_condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)

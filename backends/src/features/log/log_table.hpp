@@ -47,7 +47,7 @@ struct MappedRow {
   LogEvent log_event{};
   RankedFingerprint ranked_fingerprint{};
   /// A number that rises within the table, if a column does. It is compared with the table's "floor", below which lie
-  /// the rows that the operator chose to skip (log_scope.cpp).
+  /// the rows that the operator chose to skip (log_reader.cpp).
   std::uint64_t order_value{kUnknownFloor};
   std::optional<Timestamp> due_at{};
   std::optional<Timestamp> created_at{};  ///< The row's own create_time, if it has one.

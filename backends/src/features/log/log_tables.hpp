@@ -67,7 +67,7 @@ class LogTables {
   std::string former_single_table_;
   /// Copies of LogPosition::followed_tables and LogPosition::suspended_tables, of which only the keys are used. The
   /// member tables are the matching tables that the reader has accepted. A suspended table matches too, but its rows
-  /// are not sent, as when it looks like a backup of the outbox (see log_members.cpp).
+  /// are not sent, as when it looks like a backup of the outbox (see log_reader.cpp).
   std::map<std::string, std::uint64_t> member_tables_;
   std::map<std::string, std::uint64_t> suspended_tables_;
   std::map<std::string, backends::Statements> statements_by_database_;

@@ -12,6 +12,7 @@
 #include "backends/internal/driver_zone.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/text.hpp"
+#include "features/adopted/column_times.hpp"
 #include "features/setup/connector_slot.hpp"
 #include "features/setup/outbox_table.hpp"
 #include "sql/schema/first_notes.hpp"
@@ -21,7 +22,6 @@
 #include "waybill/backends/builtin.hpp"
 #include "waybill/backends/log.hpp"
 #include "waybill/rules.hpp"
-#include "features/adopted/column_times.hpp"
 
 namespace waybill {
 namespace survey {

@@ -5,7 +5,7 @@
 // The store's RefusedRowState connects this class with the claims: `skipped_ids` are the rows that they must skip, and
 // `last_claim_written_ids` are the rows that the last claim tried to update. One refused row is also recorded in a
 // note, so that `doctor` can report it from another process. An "adopted" table is an application's existing
-// table, which deals with most refusals itself (adopted_show.cpp).
+// table, which deals with most refusals itself (adopted_store.cpp).
 
 #include "sql/claim/refused_rows.hpp"
 

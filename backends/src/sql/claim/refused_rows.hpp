@@ -30,7 +30,7 @@ class RefusedRowHandler {
     Write<Settlement> settle;
   };
 
-  /// An existing (adopted) table records a refusal in its delivery table instead (adopted_show.cpp). For such a table,
+  /// An existing (adopted) table records a refusal in its delivery table instead (adopted_store.cpp). For such a table,
   /// this class handles only the refusals that come at the COMMIT of a settlement.
   RefusedRowHandler(OpenStore& store, bool is_adopted, LogSink log, WriteOperations writes)
       : store_(store), is_adopted_(is_adopted), log_(std::move(log)), writes_(std::move(writes)) {}

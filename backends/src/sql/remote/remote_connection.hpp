@@ -1,5 +1,5 @@
 #pragma once
-// The interface to one connection to a database server. The code in remote/ is written against it, and mysql/ and
+// The interface to one connection to a database server. The code in sql/remote/ is written against it, and mysql/ and
 // postgres/ implement it.
 
 #include <algorithm>

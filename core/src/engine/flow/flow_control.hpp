@@ -22,7 +22,7 @@
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //  6. Where an event's death would free its aggregate, the other event may be a later one of that aggregate. After ten
 //     minutes of failures, such "followers" are sent right after the event fails once more. If one arrives, the events
-//     that it has passed are dead. follower_probe_scale() says when, and engine/relay/window_probes.cpp does it.
+//     that it has passed are dead. follower_probe_scale() says when, and engine/relay/window.cpp does it.
 //
 // This is what happens to an event that gets HTTP 429:
 //

@@ -502,7 +502,7 @@ DestinationState Gate::state() const {
 }
 
 // ---------------------------------------------------------------------------------------------------------------------
-// The part of Gate through which an OutageWatch exchanges runs of failures with the store. A "run" is the series of
+// Through this part an OutageWatch exchanges runs of failures with the store. A "run" is the series of
 // failures since the last delivery to a destination or to one of its endpoints. The flow control's time is ahead of the
 // store's by `clock_offset_`, so a run is shifted by that whenever it passes between the two.
 

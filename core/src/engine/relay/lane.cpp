@@ -1,5 +1,5 @@
-// The first half of a Lane: it sizes claims to about a second's work, runs the transport, and gives events that have
-// waited too long back to the store, unsent. lane_settlements.cpp takes the outcomes from there.
+// Implements Lane. Its first part sizes claims to about a second's work, runs the transport, and gives events that have
+// waited too long back to the store, unsent. The second takes the outcomes from there.
 //
 // A "sender" takes events from the window whenever it has a free "slot", which is room for one delivery in flight. A
 // transport may have a sender of its own; any other gets whole batches from a BatchSender with one slot. A "follower"
@@ -499,7 +499,7 @@ bool Lane::deliver(Duration wait) {
 }
 
 // ---------------------------------------------------------------------------------------------------------------------
-// The second half of a Lane: it turns each delivery's outcome into a settlement, which is the change to record in the
+// This part turns each delivery's outcome into a settlement, which is the change to record in the
 // store, and reports the outcomes to the gate, the metrics and the log.
 //
 //  - `delivered`: the event has succeeded.

@@ -139,7 +139,7 @@ class Lane {
   /// Returns the events' roles if any of them is to have its followers tried, and otherwise none.
   [[nodiscard]] std::vector<ProbeRole> probe_roles_of(std::span<const Event> events) const;
 
-  // These are in lane_settlements.cpp. `zero` is the store's time at which the window's stopwatch showed 0.
+  // These make settlements. `zero` is the store's time at which the window's stopwatch showed 0.
   void settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done);
   void add_settlement(const EndedEvents& ended, std::size_t at, const FailureCost& cost, Timestamp zero,
                       PendingSettlements& done);

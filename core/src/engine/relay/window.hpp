@@ -27,7 +27,7 @@ namespace waybill {
          (outcome.kind == Outcome::Kind::retry && std::int64_t{event.retry_count} + 1 >= event.max_retry_count);
 }
 
-/// The part of one event in a claim that probes with followers; see window_probes.cpp.
+/// The part of one event in a claim that probes with followers; window.cpp explains that.
 struct ProbeRole {
   bool may_be_passed{false};  ///< Its death would free its aggregate.
   unsigned scale{0};          ///< Unless it is 0, a failure of this event has its followers tried.
@@ -206,7 +206,7 @@ class Window final : public IWindow {
   void release_waiting_events(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
   void advance_aggregate(Aggregate& aggregate, Duration now);
-  // These four are in window_probes.cpp.
+  // These four probe with followers.
   [[nodiscard]] static bool is_probed(const Aggregate& aggregate) noexcept;
   [[nodiscard]] static Duration start_deadline_of(const Entry& entry) noexcept;
   static void postpone_follower(Entry& follower, Duration now);

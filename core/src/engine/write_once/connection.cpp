@@ -1,6 +1,6 @@
-// This part hands events to the relay. A "usual" claim marks rows as in progress. A
-// write-once relay instead "chooses" new events (pending ones without a due time) by only reading them, and keeps other
-// relays away with a lease on their partitions. A chosen event is "in flight" until it is settled.
+// Implements write_once::Connection. The first part hands events to the relay. A "usual" claim marks rows as in
+// progress. A write-once relay instead "chooses" new events (pending ones without a due time) by only reading them, and
+// keeps other relays away with a lease on their partitions. A chosen event is "in flight" until it is settled.
 //
 // Each call of claim() goes one of two ways:
 // - Without a partition lease, or while must_claim_rows() holds, exchange_via_store() passes the call on to the store.

@@ -1,6 +1,6 @@
 // This part changes deliveries after their claim: it records outcomes, gives deliveries up, and
 // unblocks followers. A "queued" delivery becomes "held", with a due time, if it fails or must wait. A "follower" is a
-// delivery behind an earlier one of the same aggregate. queue_claims.cpp chooses the next deliveries.
+// delivery behind an earlier one of the same aggregate. The second part chooses the next deliveries.
 
 #include "queue.hpp"
 

@@ -291,7 +291,7 @@ def check_sql(statements):
 def main(source, out, paths):
     check_sql([path.read_text() for path in (source / "sql/sqlite/queries").glob("*.sql")])
     for path, text in mutated({path: (source / path).read_text() for path in paths}).items():
-        copy = out / (path.partition("/include/")[2] or pathlib.Path(path).name)  # A public header keeps its path.
+        copy = out / (path if "/internal/" in path else pathlib.Path(path).name)  # That header is included by its path.
         copy.parent.mkdir(parents=True, exist_ok=True)
         copy.write_text('#include "simulation/mutants/switch.hpp"\n' + text)
     with open(out / "mutants.inc", "w") as listing:

@@ -1,5 +1,5 @@
 // Implements MysqlReader, which streams the binary log of MySQL or MariaDB and decodes the rows that were inserted into
-// the followed tables. mysql_start.cpp finds the place at which it starts.
+// the followed tables. A later part finds the place at which it starts.
 //
 // BinlogParser calls the on_…() methods for each committed change. A table map event precedes a statement's rows, and
 // gives their table an id and storage types. A RowDecoder is built from it, and kept until the map changes. The
@@ -7,7 +7,7 @@
 //
 // The tables of a pattern are named DATABASE.TABLE, and a single table has the empty name. A table that has newly
 // appeared in a pattern is "unverified" until its first rows are checked, and "suspended" if its rows are not to be
-// sent, as when it looks like a backup (see features/log/log_members.cpp).
+// sent, as when it looks like a backup (see log_reader.cpp).
 
 #include "features/log/mysql/mysql_reader.hpp"
 

@@ -1,7 +1,5 @@
 #pragma once
-// Declares MysqlReader, which finds new outbox rows in the binary log of MySQL or MariaDB (docs/concepts/log.md). Its
-// methods are in three files: mysql_start.cpp finds the position at which to continue, mysql_reader.cpp reads from
-// there, and mysql_deletes.cpp finds the deletions that cancel delayed events, and reads ahead in the log.
+// Declares MysqlReader, which finds new outbox rows in the binary log of MySQL or MariaDB (docs/concepts/log.md).
 
 #include "features/log/mysql/binlog_history.hpp"
 #include "features/log/mysql/binlog_stream.hpp"

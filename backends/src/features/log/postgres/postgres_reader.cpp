@@ -7,7 +7,7 @@
 // transaction id, and the end of the log at that moment. It becomes the horizon when the stream has reached that end.
 //
 // A "publication gap" is a time in which the table was not in the publication. The "record" is the copy of the position
-// in the table waybill_log_position. postgres_shards.cpp explains how a new table "joins" a pattern, and how its logged
+// in the table waybill_log_position. A later part explains how a new table "joins" a pattern, and how its logged
 // rows are "deferred" and later "resumed".
 
 #include "features/log/postgres/postgres_reader.hpp"
@@ -780,7 +780,7 @@ void PostgresReader::await_open_transactions() {
 //
 // The log lacks the rows that the table got before it was published, and the later rows must not overtake those. So the
 // table joins in steps:
-// 1. It is verified (log_members.cpp) and published. From then on its logged rows are "deferred": the reader skips
+// 1. It is verified (log_reader.cpp) and published. From then on its logged rows are "deferred": the reader skips
 //    them, but does not let the slot advance past them.
 // 2. Once the transactions that wrote to it before the publication have ended, its rows are read from the table.
 // 3. The table is "resumed": the stream goes back to the first deferred row, and takes only this table's rows until it

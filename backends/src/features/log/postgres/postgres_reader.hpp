@@ -1,8 +1,6 @@
 #pragma once
 // Declares PostgresReader, which finds new outbox rows by logical replication (docs/concepts/log.md). It follows one
-// table, or all tables that match a name pattern; the tables being followed are its "members". Its methods are in
-// four files: postgres_start.cpp finds the position at which to continue, postgres_reader.cpp reads from there,
-// postgres_shards.cpp adds the new tables of a pattern, and postgres_read_ahead.cpp prepares the read of a table.
+// table, or all tables that match a name pattern; the tables being followed are its "members".
 
 #include <deque>
 
