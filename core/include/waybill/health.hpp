@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "waybill/route_state.hpp"
+#include "waybill/rules.hpp"
 #include "waybill/source_state.hpp"
 #include "waybill/subscription.hpp"
 

@@ -136,7 +136,8 @@ class DialectRules(unittest.TestCase):
         text = ('#include "mysql/mysql_api.hpp"\nif (kind == Kind::sqlite) f();\nif (driver.dialect == other) f();\n'
                 'PQclear(result);\nif (dialect.traits().now == "?1") f();\n'
                 'if (dialect.traits().unsigned_ids) f("MySQL");  // SQLite has none.\n')
-        for path, lines in (("common/a.cpp", [1, 2, 3, 4, 5]), ("sql/remote/a.hpp", [1, 2, 3, 4, 5]), ("mysql/a.cpp", [])):
+        for path, lines in (("common/a.cpp", [1, 2, 3, 4, 5]), ("sql/remote/a.hpp", [1, 2, 3, 4, 5]),
+                            ("mysql/a.cpp", [])):
             findings = found(rules.check_dialects, Source(f"backends/src/{path}", text))
             self.assertEqual([line for _, line in findings], lines)
 
