@@ -48,11 +48,12 @@ constexpr std::array<backends::Substitution, 19> kSqlSubstitutions{{
     {"is_waiting",
      "(publish_status + 0 = 3 OR (publish_status + 0 = 0 AND next_retry_time IS NOT NULL)) AND deleted + 0 = 0"},
     {"is_unsettled", "publish_status IN (0, 1, 3) AND deleted = 0"},
-    {"first_scheduled",
-     "SELECT MIN(next_retry_time) FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0"},
-    {"first_retry",
-     "SELECT MIN(next_retry_time) FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3 "
-     "AND retry_count < max_retry_count"},
+    // A statement ends these two with ORDER BY and LIMIT 1. MIN would read all waiting rows: the planner has no
+    // statistics for `publish_status + 0`, so it expects one row, and sees no gain in stopping at the first.
+    {"scheduled_times", "SELECT next_retry_time FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0"},
+    {"retry_times",
+     "SELECT next_retry_time FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3 "
+     "AND next_retry_time IS NOT NULL AND retry_count < max_retry_count"},
     // No counter may leave its type, now or when the event is settled: the statement would fail for all its rows.
     {"counted_claim", "version = version % 2147483647 + 1, retry_count = LEAST(retry_count, 2147483646)"},
     {"lease_ended", "update_time = $now, locked_by = NULL, lock_until = NULL"},

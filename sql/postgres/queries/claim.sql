@@ -77,7 +77,8 @@ WHERE id IN ({list}) AND {from:claim}
 WITH calm AS (
     SELECT NOT EXISTS (SELECT FROM waybill_note WHERE name IN ($6, $7) AND value <> '')
            AND COALESCE(due > $now, true) AS yes, due
-    FROM (SELECT LEAST(({first_scheduled}), ({first_retry})) AS due OFFSET 0) AS waiting),
+    FROM (SELECT LEAST(({scheduled_times} ORDER BY 1 LIMIT 1), ({retry_times} ORDER BY 1 LIMIT 1)) AS due
+          OFFSET 0) AS waiting),
 got AS MATERIALIZED (
     SELECT id, event_no, aggregate_type, aggregate_id, event_payload, event_headers FROM biz_outbox_event
     WHERE {is_new} AND id + 0 >= $new_floor AND (SELECT yes FROM calm)
@@ -137,14 +138,18 @@ UNION ALL
  ORDER BY next_retry_time DESC LIMIT $1)
 
 -- name: claimable_counts
+-- Each status has a count of its own, since the planner leaves an IN out of the index's condition, and walks all of it.
 SELECT (SELECT COUNT(*) FROM (SELECT FROM biz_outbox_event WHERE {is_new} AND id + 0 >= $new_floor LIMIT 200) AS n),
-       (SELECT COUNT(*) FROM (SELECT FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 IN (0, 3)
-                              AND next_retry_time BETWEEN $1 AND $now LIMIT 400) AS due),
+       (SELECT COUNT(*) FROM (SELECT FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0
+                              AND next_retry_time BETWEEN $1 AND $now LIMIT 200) AS scheduled),
+       (SELECT COUNT(*) FROM (SELECT FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3
+                              AND next_retry_time BETWEEN $1 AND $now LIMIT 200) AS retries),
        (SELECT COUNT(*) FROM (SELECT FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 3
                               AND next_retry_time IS NULL LIMIT 200) AS dead)
 
 -- name: next_due
-SELECT LEAST(({first_scheduled} AND next_retry_time > $now), ({first_retry} AND next_retry_time > $now))
+SELECT LEAST(({scheduled_times} AND next_retry_time > $now ORDER BY 1 LIMIT 1),
+             ({retry_times} AND next_retry_time > $now ORDER BY 1 LIMIT 1))
 
 -- name: wake_trigger
 -- ? table. Its oid, if writers to it notify.

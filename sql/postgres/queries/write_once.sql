@@ -28,7 +28,8 @@ UNION ALL
      ORDER BY next_retry_time LIMIT ?) AS far
  WHERE NOT is_scheduled)
 UNION ALL
-SELECT NULL, NULL, NULL, due FROM (SELECT LEAST(({first_scheduled}), ({first_retry})) AS due OFFSET 0) AS waiting
+SELECT NULL, NULL, NULL, due FROM (
+    SELECT LEAST(({scheduled_times} ORDER BY 1 LIMIT 1), ({retry_times} ORDER BY 1 LIMIT 1)) AS due OFFSET 0) AS waiting
 WHERE due IS NOT NULL
 
 -- name: in_partitions

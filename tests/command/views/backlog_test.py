@@ -99,6 +99,20 @@ class Backlog(unittest.TestCase):
 
         self.assert_same_cost_at_any_length("reversed", read_for)
 
+    def test_new_events_cost_the_same_beside_any_number_of_scheduled_ones(self):
+        for name, flags in ("once", "--batch 10"), ("claims", "--batch 10 --write-once=false"):
+            costs = []
+            for count in 3000, 30_000:
+                self.create(f"{name}{count}")
+                self.insert(count, due=self.database.tomorrow)
+                self.insert(10)
+                # What a run costs once, such as its summary, is no matter of the events.
+                once = self.drain(10, flags)[0]
+                self.insert(510)
+                costs.append((self.drain(510, flags)[0] - once) / 500)
+                print(f"{name}, beside {count} scheduled events: {costs[-1]:.1f} {self.database.unit} read for each")
+            self.assertLess(costs[1], 1.5 * max(costs[0], 1))
+
     def test_write_once_keeps_working_next_to_thousands_of_waiting_events(self):
         self.create("waiting")
         self.insert(1500, due=self.database.tomorrow)

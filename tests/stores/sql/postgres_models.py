@@ -75,7 +75,9 @@ def index_front(w):
 
 
 def claimable_counts(w):
-    kinds = (fresh, lambda e: waiting(e) and e.next_retry_time in (PAST, NOW), lambda e: waiting(e) and not timed(e))
+    def became_due(status):
+        return lambda e: waiting(e) and e.publish_status == status and e.next_retry_time in (PAST, NOW)
+    kinds = (fresh, became_due(PENDING), became_due(FAILED), lambda e: waiting(e) and not timed(e))
     return [tuple(sum(map(kind, w.event)) for kind in kinds)]
 
 
@@ -109,7 +111,7 @@ def least_of_each(rows_of, column, ids=None):
 case("look_new", rows(lambda e: new(e) and 4 <= e.id <= 9), postgres=[4, 9, 99])
 case("look_new", rows(lambda e: fresh(e) and e.id <= 9), postgres=[2, 9, 99], names=FLOOR)
 case("index_front", index_front, postgres=[99, 99], columns=2, names=FLOOR)
-case("claimable_counts", claimable_counts, postgres=[PAST], columns=3, names=FLOOR)
+case("claimable_counts", claimable_counts, postgres=[PAST], columns=4, names=FLOOR)
 case("last_due", rows(lambda e: fresh(e) or (scheduled(e) and due(e))), postgres=[99], names=FLOOR)
 case("expired", rows(lambda e: is_in(e, HELD) and ran_out(e) and e.id >= ONE, by="lock_until", limit=LIMIT),
      postgres=[LIMIT], names=FLOOR)
