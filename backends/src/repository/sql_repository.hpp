@@ -100,11 +100,13 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
   void wake() noexcept override { store_.wake(); }
 
   std::optional<Event> find(std::string_view event_no) override {
-    return store_.read("find", [&] {
+    std::optional<Event> found = store_.read("find", [&] {
       std::optional<Event> event = store_.table().find(event_no);
       if (event) times_->correct_time_units({&*event, 1});
       return event;
     });
+    if (found) date_if_undated(*found);
+    return found;
   }
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
     if (store_.options().table) return StoreServices::find_all(numbers);  // Its numbers are in the user's own columns.
@@ -112,7 +114,7 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
                        [&] { return with_corrected_time_units(find_by_event_numbers(store_.table(), numbers)); });
   }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
-    return store_.read("list", [&] { return with_corrected_time_units(list_events(store_, filter, page)); });
+    return dated(store_.read("list", [&] { return with_corrected_time_units(list_events(store_, filter, page)); }));
   }
   void scan(const EventFilter& filter, Page page, const SummaryVisitor& visit) override {
     store_.read("search", [&] { scan_events(store_, filter, page, visit); });
@@ -154,9 +156,9 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
     if (events) return *std::move(events);
     const std::vector<Event> front = query(unfinished_events(), {limit, false, std::nullopt, false});
     const Timestamp time = this->now();
-    return store_.read("backlog", [&] {
+    return dated(store_.read("backlog", [&] {
       return with_corrected_time_units(extend_backlog_sample(store_.table(), front, limit, time));
-    });
+    }));
   }
   std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override {
     return store_.read("attempts", [&] { return recent_attempts_of(store_.table(), limit); });
@@ -368,6 +370,17 @@ class SqlRepository final : public IEventRepository, public detail::StoreService
  private:
   std::vector<Event> with_corrected_time_units(std::vector<Event> events) {
     times_->correct_time_units(events);
+    return events;
+  }
+  /// A row of an existing table may have no time, which reads as 1970. It gets one when a relay registers it, and until
+  /// then it is new.
+  void date_if_undated(Event& event) {
+    if (event.create_time != Timestamp{} || !store_.options().table || is_final(event.publish_status)) return;
+    event.create_time = now();
+    if (event.update_time == Timestamp{}) event.update_time = event.create_time;
+  }
+  std::vector<Event> dated(std::vector<Event> events) {
+    for (Event& event : events) date_if_undated(event);
     return events;
   }
   CreateTimeCorrector create_time_corrector() {

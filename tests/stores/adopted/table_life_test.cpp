@@ -153,6 +153,21 @@ TEST_CASE_METHOD(Parcels, "with text keys, the backlog's age is that of the olde
   CHECK(store->backlog().oldest == parse_time("2020-01-01T00:00:00Z"));
 }
 
+TEST_CASE_METHOD(Parcels, "a row without a time is new until a relay has seen it, and ages from then") {
+  adopt();
+  shop->run("INSERT INTO parcel VALUES (1, 'Ada', '{}', 'NEW', NULL)");
+  const auto is_about_now = [&](std::optional<Timestamp> time) {
+    return time && std::chrono::abs(*time - store->now()) < 1min;
+  };
+  CHECK(is_about_now(store->backlog().oldest));
+  CHECK(is_about_now(store->stats({}).oldest_pending));
+  CHECK(is_about_now(store->query({}, {}).at(0).create_time));
+  CHECK(is_about_now(store->sample_backlog(10).at(0).create_time));
+  REQUIRE(claim_soon(*store).size() == 1);
+  shop->clock->advance(1h);
+  CHECK(store->now() - store->query({}, {}).at(0).create_time >= 1h);
+}
+
 TEST_CASE_METHOD(Parcels,
                  "with text keys, rows that no relay has seen count towards the backlog's age once they are due") {
   shop->run(
