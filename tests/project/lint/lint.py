@@ -76,7 +76,9 @@ def clang_tidy(files: list[str]) -> Iterator[list[str]]:
         text = Path(path).read_text()
         stands_apart = path not in known or "/tools/examples/" in path
         is_own_program = (stands_apart and "int main(" in text) or "\nvoid check(std::string_view input)" in text
-        units[known[nearest], path if is_own_program else ""].append(path)
+        # It defines the same functions as the rest of its folder.
+        is_alternative = path.endswith("/left_out.cpp")
+        units[known[nearest], path if is_own_program or is_alternative else ""].append(path)
     only = "|".join(re.escape(name) + "$" for name in files)
     # A neighbour may belong to a target that uses fewer of the libraries.
     public = [f"-I{Path(folder).resolve()}"

@@ -26,6 +26,10 @@ if(WAYBILL_WITH_SUBSCRIPTIONS)
   target_compile_definitions(waybill_transports_tests PRIVATE WAYBILL_WITH_SUBSCRIPTIONS=1)
 endif()
 
+if(WAYBILL_WITH_SUBSCRIPTIONS AND WAYBILL_WITH_HTTP)
+  target_sources(waybill_transports_tests PRIVATE subscription_manager_test.cpp)
+endif()
+
 if(WAYBILL_WITH_HTTP)
   find_package(OpenSSL REQUIRED)
   target_sources(waybill_transports_tests PRIVATE

@@ -45,6 +45,7 @@ std::unique_ptr<SubscriptionService> serve_subscriptions(SubscriptionServiceOpti
   refuse_subscriptions();
 }
 
+bool Subscriptions::add(const Subscription&, SubscriptionStart) { refuse_subscriptions(); }
 std::vector<Subscription> Subscriptions::all() { refuse_subscriptions(); }
 std::vector<SubscriptionStats> Subscriptions::stats() { refuse_subscriptions(); }
 std::vector<Delivery> Subscriptions::deliveries_of(const Event&) { refuse_subscriptions(); }
