@@ -159,8 +159,8 @@ TEST_CASE_METHOD(Parcels, "a row without a time is new until a relay has seen it
   const auto is_about_now = [&](std::optional<Timestamp> time) {
     return time && std::chrono::abs(*time - store->now()) < 1min;
   };
-  CHECK(is_about_now(store->backlog().oldest));
-  CHECK(is_about_now(store->stats({}).oldest_pending));
+  CHECK(is_about_now(aged_backlog(*store).oldest));
+  CHECK(is_about_now(count_store(*store, {}).stats.oldest_pending));
   CHECK(is_about_now(store->query({}, {}).at(0).create_time));
   CHECK(is_about_now(store->sample_backlog(10).at(0).create_time));
   REQUIRE(claim_soon(*store).size() == 1);

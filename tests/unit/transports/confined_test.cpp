@@ -256,7 +256,7 @@ TEST_CASE("confined: check_confined() refuses an invalid URL with the cause") {
       {"htp://h.test", "unknown transport"},
       {"https://h.test?timeuot=1s", "did you mean"},
       {"https:///a", "names no host"},
-      {"https://h.test/{tpoic}", "is not {topic}"},
+      {"https://h.test/{tpoic}", "is not one of {topic}"},
       {"https://h.test?retry_on=7xx", "no status"},
       {"https://h.test?concurrency=65", "at most 64"},
       {"exec:", "names no program"},
