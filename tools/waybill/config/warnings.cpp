@@ -73,8 +73,8 @@ void warn_about_risky_url(const LogSink& log, std::string_view text) {
   const std::string shown = url.redacted();
   if (const std::string_view name = first_placeholder(shown); !name.empty())
     log(LogLevel::warning, std::string{name} + " in '" + shown +
-                               "' is taken as text: only HTTP and brokers fill in {topic}, {event_type} and "
-                               "{routing_key}");
+                               "' is taken as text: only HTTP and brokers fill in placeholders, "
+                               "such as {topic}");
 }
 
 void warn_of_settings(const Session& session) {
