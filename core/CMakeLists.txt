@@ -3,7 +3,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
 waybill_sources(waybill_core src/base
-  HOT quoting time
+  HOT quoting sorting time
   COLD error memory_budget owner periodic_task shared_library text_file utf8_converter wording)
 waybill_sources(waybill_core src/base/url COLD database_url driver_options options redaction url)
 waybill_sources(waybill_core src/engine/event

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/internal/sorting.hpp"
 #include "sql/page_rows.hpp"
 
 namespace waybill::backends {
@@ -53,8 +54,7 @@ bool is_about_unsettled(const EventFilter& filter) {
 }
 
 void make_page(std::vector<Event>& events, const Page& page) {
-  std::sort(events.begin(), events.end(),
-            [&](const Event& a, const Event& b) { return page.newest_first ? a.id > b.id : a.id < b.id; });
+  sort_items(events, [&](const Event& a, const Event& b) { return page.newest_first ? a.id > b.id : a.id < b.id; });
   cut_page(events, page);
 }
 

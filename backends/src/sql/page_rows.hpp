@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "core/internal/sorting.hpp"
 #include "sql/event_row.hpp"
 #include "waybill/detail/byte_budget.hpp"
 
@@ -41,7 +42,7 @@ template <class Before>
   std::vector<Event> events;
   ByteBudget budget(page.max_bytes);
   const auto cut = [&] {
-    if (!std::is_sorted(events.begin(), events.end(), before)) std::sort(events.begin(), events.end(), before);
+    sort_items(events, before);
     cut_page(events, page);
     budget = ByteBudget(page.max_bytes);
   };

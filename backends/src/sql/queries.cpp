@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/requests.hpp"
+#include "core/internal/sorting.hpp"
 #include "sql/counters.hpp"
 #include "sql/event_row.hpp"
 #include "sql/positions.hpp"
@@ -95,7 +96,7 @@ std::vector<Event> sample_backlog_by_indexes(Statements& view, std::size_t limit
   std::vector<Event> events = rows_of(sample_query(view, "sample_backlog").add(limit, limit, limit, limit), read_event);
   std::erase_if(events, [](const Event& event) { return is_dead(event); });
   const auto id_before = view.driver().id_before;
-  std::sort(events.begin(), events.end(), [&](const Event& a, const Event& b) { return id_before(a.id, b.id); });
+  sort_items(events, [&](const Event& a, const Event& b) { return id_before(a.id, b.id); });
   return events;
 }
 
@@ -110,7 +111,7 @@ std::vector<Event> extend_backlog_sample(Table& table, std::vector<Event> front,
   std::vector<Event> more = rows_of(sample_query(view, "sample_waiting").add(now, limit), read_event);
   const std::vector<std::int64_t> known = ids_of(front);
   std::erase_if(more, [&](const Event& event) { return std::count(known.begin(), known.end(), event.id) != 0; });
-  std::sort(more.begin(), more.end(), [&](const Event& a, const Event& b) {
+  sort_items(more, [&](const Event& a, const Event& b) {
     return table.traits().assigns_ids_on_discovery && (a.id == 0 || b.id == 0) ? a.id != 0
                                                                                : is_id_before(table, a.id, b.id);
   });

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/internal/sorting.hpp"
 #include "core/internal/write_once_table.hpp"
 #include "sql/counters.hpp"
 #include "sql/event_row.hpp"
@@ -77,7 +78,7 @@ void ClaimScanner::end_passes() {
     result_.rescan_in = cursor_.sweep_due_in(now_);
   if (result_.events.size() < request_->limit)
     result_.next_due = first_time(statements_.get(texts::next_due).add(now_));
-  std::sort(result_.events.begin(), result_.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+  sort_items(result_.events, [](const Event& a, const Event& b) { return a.id < b.id; });
 }
 
 std::vector<ClaimScanner::Place> ClaimScanner::list_due_retries(std::size_t most) {

@@ -14,8 +14,8 @@
 #include "core/internal/saved_routes.hpp"
 #include "engine/control/relay_conflicts.hpp"
 #include "engine/rules/ruled_options.hpp"
+#include "features/subscriptions/subscription_service.hpp"
 #include "waybill/detail/unknown_scheme.hpp"
-#include "waybill/subscriptions.hpp"
 
 namespace waybill {
 namespace {
@@ -44,31 +44,6 @@ ServiceOptions options_with_rules_applied(const StoreRules& rules, const StoreTr
   return options;
 }
 
-/// Validates the routes, puts them in the order in which they are tried, and sets their numbers of workers. A store
-/// that has subscriptions but no route gets the route to kHandoverUrl, which sends nothing and only finishes events.
-// Returns the routes for a service that was given none. If subscriptions exist or are expected, that is one route to
-// kHandoverUrl, which finishes all events unsent and leaves their delivery to the subscriptions. Throws ConfigError if
-// relays have had real routes on this store, since those would lose their events.
-std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {
-  bool wanted = plan.connectors.expects_subscriptions || !plan.served.subscriptions.empty();
-  std::vector<RouteState> known;
-  try {
-    const std::unique_ptr<IEventRepository> store = plan.served.store.connect();
-    wanted = wanted || Subscriptions(*store).any();
-    known = saved_routes(*store).value_or(known);
-  } catch (const StorageError&) {
-    known.clear();  // The error is reported when the store is opened for delivery.
-  }
-  if (!wanted) return {};
-  const RouteOptions own{RoutePattern{}, std::string(kHandoverUrl)};
-  for (const RouteState& route : known)
-    if (route.name != own.name())
-      throw ConfigError("relays have had the route '" + route.name +
-                        "' on this store, and one without routes would finish its events unsent. Give this one the "
-                        "same routes, or say --to subscriptions: if they are gone");
-  return {own};
-}
-
 void choose_routes(StorePlan& plan) {
   std::vector<RouteOptions>& routes = plan.served.routes;
   for (RouteOptions& route : routes) {
@@ -77,7 +52,9 @@ void choose_routes(StorePlan& plan) {
     require_valid(route.policy, route.max_age);
   }
   arrange_routes(routes, plan.connectors.check_url);
-  if (routes.empty() && plan.connectors.open_subscription) routes = route_for_subscriptions(plan);
+  if (routes.empty() && plan.connectors.open_subscription)
+    routes = route_for_subscriptions(plan.served.store,
+                                     plan.connectors.expects_subscriptions || !plan.served.subscriptions.empty());
   if (routes.empty() && plan.served.sources.empty())
     throw ConfigError("there is no route, so events have nowhere to go; add one, as `--to stdout:` does");
   if (!routes.empty() && !plan.connectors.open_route) throw ConfigError("Connectors::open_route is empty");

@@ -20,6 +20,7 @@ waybill_test(core QUICK LIBS waybill::core nlohmann_json::nlohmann_json SOURCES
   routing_test.cpp
   shown_text_test.cpp
   snowflake_test.cpp
+  sorting_test.cpp
   subscription_secrets_test.cpp
   table_description_test.cpp
   table_model_test.cpp

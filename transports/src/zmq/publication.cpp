@@ -4,6 +4,7 @@
 #include <map>
 #include <numeric>
 
+#include "core/internal/sorting.hpp"
 #include "zmq/wire.hpp"
 
 namespace waybill::transports {
@@ -57,13 +58,11 @@ Head Publication::head() const {
 }
 
 std::vector<std::size_t> publishing_order(std::span<const Event> events) {
-  std::vector<std::size_t> given(events.size());
-  std::iota(given.begin(), given.end(), 0U);
-  const auto before = [&](std::size_t a, std::size_t b) { return position_of(events[a]) < position_of(events[b]); };
-  if (std::is_sorted(given.begin(), given.end(), before)) return given;
-  std::vector<std::size_t> sorted = given;
-  std::stable_sort(sorted.begin(), sorted.end(), before);
-  return keeps_aggregates_in_order(events, sorted) ? sorted : given;
+  std::vector<std::size_t> places = sorted_places(
+      events.size(), [&](std::size_t a, std::size_t b) { return position_of(events[a]) < position_of(events[b]); });
+  if (!std::is_sorted(places.begin(), places.end()) && !keeps_aggregates_in_order(events, places))
+    std::iota(places.begin(), places.end(), 0U);
+  return places;
 }
 
 }  // namespace waybill::transports

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "core/internal/sorting.hpp"
 #include "sql/claim/repetitions.hpp"
 #include "sql/counters.hpp"
 #include "sql/deletion.hpp"
@@ -31,10 +32,8 @@ void visit_rows(Statements& statements, std::string_view name, std::span<const s
 /// whose rows still have to be written, sorted by their times and then by id.
 std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Completion> events,
                                              std::vector<SettleStatus>& statuses) {
-  std::vector<std::size_t> by_id(events.size());
-  std::iota(by_id.begin(), by_id.end(), std::size_t{0});
-  std::stable_sort(by_id.begin(), by_id.end(),
-                   [&](std::size_t a, std::size_t b) { return events[a].id < events[b].id; });
+  const std::vector<std::size_t> by_id =
+      sorted_places(events.size(), [&](std::size_t a, std::size_t b) { return events[a].id < events[b].id; });
   std::vector<std::int64_t> ids;
   ids.reserve(events.size());
   for (const std::size_t at : by_id) ids.push_back(events[at].id);
@@ -73,7 +72,7 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
   for (const std::int64_t id : missing)
     if (!present.contains(id)) set_status(id, [](const Completion&) { return SettleStatus::fenced; });
 
-  std::sort(to_write.begin(), to_write.end(), [](const Completion* a, const Completion* b) {
+  sort_items(to_write, [](const Completion* a, const Completion* b) {
     return std::tie(a->sent, a->delivered, a->id) < std::tie(b->sent, b->delivered, b->id);
   });
   return to_write;

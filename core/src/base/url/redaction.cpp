@@ -14,6 +14,7 @@
 #include "base/url/database_url.hpp"
 #include "base/utf8.hpp"
 #include "core/internal/hash.hpp"
+#include "core/internal/sorting.hpp"
 #include "waybill/options.hpp"
 #include "waybill/url.hpp"
 
@@ -260,7 +261,7 @@ void add_secrets_of_exec_arguments(std::string_view command, StringViews& secret
 
 /// The secrets must be views into `text`. Those that overlap or touch become one `***`.
 std::string replace_secrets_with_stars(std::string_view text, StringViews secrets) {
-  std::sort(secrets.begin(), secrets.end(), [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
+  sort_items(secrets, [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
   std::string shown;
   std::size_t done = 0;
   for (const std::string_view secret : secrets) {

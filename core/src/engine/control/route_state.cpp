@@ -13,6 +13,7 @@
 #include "core/internal/notes.hpp"
 #include "core/internal/redaction.hpp"
 #include "core/internal/saved_routes.hpp"
+#include "core/internal/sorting.hpp"
 #include "engine/control/stored_name.hpp"
 #include "engine/flow/flow_constants.hpp"
 #include "engine/flow/noted_failing.hpp"
@@ -136,8 +137,8 @@ bool RouteState::goes_by(const std::string& text) const {
 }
 
 void arrange_routes(std::vector<RouteOptions>& routes, const std::function<void(const std::string&)>& check_url) {
-  std::stable_partition(routes.begin(), routes.end(),
-                        [](const RouteOptions& route) { return route.pattern != RoutePattern{}; });
+  const auto is_last = [](const RouteOptions& route) { return route.pattern == RoutePattern{}; };
+  sort_items(routes, [&](const RouteOptions& a, const RouteOptions& b) { return !is_last(a) && is_last(b); });
   for (auto late = routes.begin(); late != routes.end(); ++late) {
     require_valid_label(late->label);
     const auto early = std::find_if(routes.begin(), late,

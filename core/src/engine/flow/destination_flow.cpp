@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/internal/sorting.hpp"
 #include "engine/flow/failure.hpp"
 
 namespace waybill {
@@ -277,7 +278,7 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
   const Duration offset = settings.clock_offset;
   whole_destination_.report_limits({}, state.limits);
   std::vector<const EndpointStates::value_type*> sorted(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end());
-  std::sort(sorted.begin(), sorted.end(), [](const auto* a, const auto* b) { return a->first < b->first; });
+  sort_items(sorted, [](const auto* a, const auto* b) { return a->first < b->first; });
   Timestamp next = Timestamp::max();
   for (const auto* const one : sorted) {
     const FlowControl& flow = one->second.flow;

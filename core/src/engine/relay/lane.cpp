@@ -14,6 +14,7 @@
 
 #include "base/utf8.hpp"
 #include "core/internal/error_marks.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/uncounted.hpp"
 #include "core/internal/wording.hpp"
 #include "core/internal/write_once_table.hpp"
@@ -50,7 +51,7 @@ void put_newest_first(std::vector<Event>& events) {
   std::unordered_map<std::uint64_t, std::size_t> places;
   const auto key_of = [](const Event& event) { return aggregate_hash(event.aggregate_type, event.aggregate_id); };
   for (const Event& event : events) places.try_emplace(key_of(event), places.size());
-  std::ranges::stable_sort(events, std::greater{}, [&](const Event& event) { return places.at(key_of(event)); });
+  sort_items(events, [&](const Event& a, const Event& b) { return places.at(key_of(a)) > places.at(key_of(b)); });
 }
 
 void require(bool condition, const char* message) {

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "core/internal/notes.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/wait.hpp"
 
 namespace waybill {
@@ -101,7 +102,7 @@ void WrongTimesLog::note(Timestamp now) {
 std::vector<WrongTimes> WrongTimesLog::ended_ranges(Timestamp now) {
   std::vector<WrongTimes> all = kWrongClockEntry.read(store_);
   std::erase_if(all, [&](const WrongTimes& one) { return one.trusted_from > age_start_time(now); });
-  std::sort(all.begin(), all.end(), [](const WrongTimes& a, const WrongTimes& b) { return a.from < b.from; });
+  sort_items(all, [](const WrongTimes& a, const WrongTimes& b) { return a.from < b.from; });
   std::vector<WrongTimes> apart;
   for (const WrongTimes& one : all) {
     if (apart.empty() || one.from > apart.back().until)

@@ -10,6 +10,7 @@
 #include "core/internal/ages.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/saved_routes.hpp"
+#include "core/internal/sorting.hpp"
 #include "engine/store/queries.hpp"
 #include "waybill/store_logic.hpp"
 
@@ -100,7 +101,7 @@ std::vector<Event> StoreServices::sample_backlog(std::size_t limit) {
   std::vector<Event> events;
   for (auto& [kind, front] : fronts)
     for (auto& [place, event] : front) events.push_back(std::move(event));
-  std::sort(events.begin(), events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+  sort_items(events, [](const Event& a, const Event& b) { return a.id < b.id; });
   return events;
 }
 

@@ -14,6 +14,7 @@
 
 #include <algorithm>
 
+#include "core/internal/sorting.hpp"
 #include "core/internal/wording.hpp"
 #include "engine/relay/running.hpp"
 #include "engine/write_once/late_cancels.hpp"
@@ -483,7 +484,7 @@ Connection::SettlementGroups Connection::group_settlements(std::span<const Settl
     else
       groups.unclaimed_failures.push_back(at);
   }
-  std::sort(groups.delivered.begin(), groups.delivered.end(), [](const auto& a, const auto& b) {
+  sort_items(groups.delivered, [](const auto& a, const auto& b) {
     return std::tie(a.first.sent, a.first.id) < std::tie(b.first.sent, b.first.id);
   });
   return groups;

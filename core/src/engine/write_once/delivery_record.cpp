@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "core/internal/notes.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/text.hpp"
 #include "engine/write_once/late_cancels.hpp"
@@ -87,8 +88,7 @@ std::vector<DeliveryRecordName> record_names(IEventRepository& store) {
     const auto events = parse_number<std::uint64_t>(rest);
     if (sent && first_id && events) names.push_back({note, {Timestamp{Duration{*sent}}, *first_id}, *events});
   }
-  std::sort(names.begin(), names.end(),
-            [](const DeliveryRecordName& a, const DeliveryRecordName& b) { return a.first < b.first; });
+  sort_items(names, [](const DeliveryRecordName& a, const DeliveryRecordName& b) { return a.first < b.first; });
   return names;
 }
 

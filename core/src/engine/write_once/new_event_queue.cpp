@@ -13,6 +13,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/internal/sorting.hpp"
 #include "core/internal/store_services.hpp"
 #include "engine/relay/running.hpp"
 #include "waybill/detail/byte_budget.hpp"
@@ -380,7 +381,7 @@ void NewEventQueue::refresh_list(IWriteOnceTable& table, const ClaimRequest& req
       scheduled_.push_back({*one.scheduled_for, aggregate, one.id});
     else
       add_blocker(aggregate, one.id);
-  std::sort(scheduled_.begin(), scheduled_.end(), [](const auto& a, const auto& b) { return a.due > b.due; });
+  sort_items(scheduled_, [](const auto& a, const auto& b) { return a.due > b.due; });
   first_due_ = found.first_due;
   listed_at_ = now;
   is_stale_ = false;

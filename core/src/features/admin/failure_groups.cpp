@@ -11,6 +11,7 @@
 
 #include "core/internal/hash.hpp"
 #include "core/internal/saved_routes.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/text.hpp"
 #include "features/admin/search.hpp"
 
@@ -177,7 +178,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
     group.id = admin::group_id(key, group.subscription);
     if (group.count > 0) result.groups.push_back(std::move(group));
   }
-  std::sort(result.groups.begin(), result.groups.end(), [](const FailureGroup& a, const FailureGroup& b) {
+  sort_items(result.groups, [](const FailureGroup& a, const FailureGroup& b) {
     return std::tie(b.count, a.id) < std::tie(a.count, b.id);
   });
   result.groups.resize(std::min(limit, result.groups.size()));

@@ -10,6 +10,7 @@
 #include "base/ascii.hpp"
 #include "core/internal/choice.hpp"
 #include "core/internal/saved_routes.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/subscription_commands.hpp"
 #include "core/internal/text.hpp"
 #include "engine/relay/age_limit.hpp"
@@ -322,7 +323,7 @@ void merge_deliveries(SubscriptionDeliveries& access, const Search& search, cons
     found.dead_for[event.id].push_back(search.subscription);
     events.push_back(std::move(event));
   }
-  std::stable_sort(events.begin(), events.end(), [&](const Event& a, const Event& b) { return precedes(a.id, b.id); });
+  sort_items(events, [&](const Event& a, const Event& b) { return precedes(a.id, b.id); });
   const auto is_same = [](const Event& a, const Event& b) { return a.id == b.id; };
   events.erase(std::unique(events.begin(), events.end(), is_same), events.end());
   if (more.next && (!found.next || precedes(*more.next, *found.next))) found.next = more.next;

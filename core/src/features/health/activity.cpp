@@ -4,6 +4,7 @@
 #include <map>
 
 #include "core/internal/route_history.hpp"
+#include "core/internal/sorting.hpp"
 #include "features/subscriptions/history.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/health.hpp"
@@ -34,8 +35,7 @@ AttemptsWithIds attempts_at_route(IEventRepository& store, const std::string& pa
 /// Returns the newest first.
 AttemptsWithIds attempts_at_subscription(IEventRepository& store, const std::string& name) {
   AttemptsWithIds attempts = subscribed::attempts_in_history(store, name);
-  std::stable_sort(attempts.begin(), attempts.end(),
-                   [](const auto& a, const auto& b) { return a.first.time > b.first.time; });
+  sort_items(attempts, [](const auto& a, const auto& b) { return a.first.time > b.first.time; });
   return attempts;
 }
 
@@ -73,7 +73,7 @@ std::vector<FailureCause> commonest_causes(const AttemptsWithIds& attempts) {
   std::vector<FailureCause> causes;
   causes.reserve(by_cause.size());
   for (auto& [cause, one] : by_cause) causes.push_back(std::move(one));
-  std::stable_sort(causes.begin(), causes.end(), [](const auto& a, const auto& b) { return a.events > b.events; });
+  sort_items(causes, [](const auto& a, const auto& b) { return a.events > b.events; });
   causes.resize(std::min(causes.size(), kMaxAttemptsListed));
   return causes;
 }

@@ -12,6 +12,7 @@
 #include "core/internal/quoting.hpp"
 #include "core/internal/relay_list.hpp"
 #include "core/internal/saved_routes.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/store_services.hpp"
 #include "core/internal/wording.hpp"
 #include "engine/control/relay_registration.hpp"
@@ -75,7 +76,7 @@ void keep_earlier_of_aggregate(const Event& event, std::vector<Event>& events) {
   std::erase_if(events, [&](const Event& one) {
     return one.id >= event.id || one.aggregate_id != event.aggregate_id || one.aggregate_type != event.aggregate_type;
   });
-  std::sort(events.begin(), events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
+  sort_items(events, [](const Event& a, const Event& b) { return a.id < b.id; });
 }
 
 /// A route that is known to be held back has its own explanation, and a rate may well be slower than one a minute.

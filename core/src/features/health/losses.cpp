@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/internal/notes.hpp"
+#include "core/internal/sorting.hpp"
 #include "core/internal/source_notes.hpp"
 #include "core/internal/wording.hpp"
 #include "waybill/health.hpp"
@@ -58,7 +59,7 @@ std::vector<Problem> recent_losses(IEventRepository& store, const StoreCounts& c
                                        "put again what producers still have of that time"));
   const Timestamp now = store.now();
   std::erase_if(losses, [&](const Problem& one) { return !one.since || age_of(*one.since, now) >= period; });
-  std::sort(losses.begin(), losses.end(), [](const Problem& a, const Problem& b) { return a.since > b.since; });
+  sort_items(losses, [](const Problem& a, const Problem& b) { return a.since > b.since; });
   return losses;
 }
 

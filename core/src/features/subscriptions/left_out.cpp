@@ -30,6 +30,7 @@ std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<
 bool has_readable_subscriptions(IEventRepository&) { return false; }
 bool Subscriptions::any() { return false; }
 std::vector<std::string> subscription_names(IEventRepository&) { return {}; }
+std::vector<RouteOptions> route_for_subscriptions(const Store&, bool) { return {}; }
 void renew_subscriptions(IEventRepository&, StoreCounts&) {}
 void Subscriptions::forget_history(Timestamp) {}
 void admin::SubscriptionDeliveries::fan_out_new_events() {}

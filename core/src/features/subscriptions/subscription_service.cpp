@@ -7,6 +7,7 @@
 #include <mutex>
 #include <thread>
 
+#include "core/internal/saved_routes.hpp"
 #include "core/internal/threads.hpp"
 #include "engine/relay/running.hpp"
 #include "features/subscriptions/fan_out.hpp"
@@ -113,6 +114,25 @@ class SubscriptionThread final : public SubscriptionService {
 
 std::unique_ptr<SubscriptionService> serve_subscriptions(SubscriptionServiceOptions options, ITelemetry& telemetry) {
   return std::make_unique<SubscriptionThread>(std::move(options), telemetry);
+}
+
+std::vector<RouteOptions> route_for_subscriptions(const Store& served, bool wanted) {
+  std::vector<RouteState> known;
+  try {
+    const std::unique_ptr<IEventRepository> store = served.connect();
+    wanted = wanted || Subscriptions(*store).any();
+    known = saved_routes(*store).value_or(known);
+  } catch (const StorageError&) {
+    known.clear();  // The error is reported when the store is opened for delivery.
+  }
+  if (!wanted) return {};
+  const RouteOptions own{RoutePattern{}, std::string(kHandoverUrl)};
+  for (const RouteState& route : known)
+    if (route.name != own.name())
+      throw ConfigError("relays have had the route '" + route.name +
+                        "' on this store, and one without routes would finish its events unsent. Give this one the "
+                        "same routes, or say --to subscriptions: if they are gone");
+  return {own};
 }
 
 }  // namespace waybill

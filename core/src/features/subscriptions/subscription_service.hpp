@@ -43,4 +43,9 @@ struct SubscriptionServiceOptions {
 [[nodiscard]] std::unique_ptr<SubscriptionService> serve_subscriptions(SubscriptionServiceOptions options,
                                                                        ITelemetry& telemetry);
 
+/// Returns the routes for a service that was given none. If the store has subscriptions, or they are `wanted`, that is
+/// one route to kHandoverUrl, which finishes all events unsent and leaves their delivery to the subscriptions. Throws
+/// ConfigError if relays have had real routes on this store, since those would lose their events.
+[[nodiscard]] std::vector<RouteOptions> route_for_subscriptions(const Store& served, bool wanted);
+
 }  // namespace waybill
