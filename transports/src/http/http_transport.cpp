@@ -8,10 +8,9 @@
 #include "waybill/codec.hpp"
 #include "waybill/in_order.hpp"
 
-namespace waybill {
+namespace waybill::transports {
 namespace {
 
-using namespace transports;
 using Blames = Verdict::Blames;
 using SteadyClock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
@@ -217,10 +216,13 @@ bool HttpTransport::is_taken(const Ended& ended) const {
 }
 
 }  // namespace
+}  // namespace waybill::transports
+
+namespace waybill {
 
 std::unique_ptr<ITransport> make_http_transport(HttpOptions options) {
-  if (options.mode != HttpMode::batch) return std::make_unique<HttpSender>(std::move(options));
-  return std::make_unique<HttpTransport>(std::move(options));
+  if (options.mode != HttpMode::batch) return std::make_unique<transports::HttpSender>(std::move(options));
+  return std::make_unique<transports::HttpTransport>(std::move(options));
 }
 
 }  // namespace waybill

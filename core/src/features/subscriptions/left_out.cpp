@@ -42,6 +42,7 @@ Subscription require_subscription(IEventRepository&, const std::string&) { refus
 CommandedDestination command_subscription(IEventRepository&, const std::string&, const DestinationCommand&) {
   refuse_subscriptions();
 }
+std::size_t replay_events(IEventRepository&, const Subscription&, const ChangeRequest&) { refuse_subscriptions(); }
 std::unique_ptr<SubscriptionService> serve_subscriptions(SubscriptionServiceOptions, ITelemetry&) {
   refuse_subscriptions();
 }
