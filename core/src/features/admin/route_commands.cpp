@@ -18,6 +18,7 @@
 #include "engine/store/json_note.hpp"
 #include "features/admin/search.hpp"
 #include "waybill/health.hpp"
+#include "waybill/url.hpp"
 
 namespace waybill {
 namespace {

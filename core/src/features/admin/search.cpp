@@ -19,6 +19,7 @@
 #include "waybill/detail/byte_budget.hpp"
 #include "waybill/health.hpp"
 #include "waybill/json.hpp"
+#include "waybill/url.hpp"
 
 namespace waybill::admin {
 namespace {

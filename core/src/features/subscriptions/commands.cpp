@@ -8,6 +8,7 @@
 #include "transaction.hpp"
 #include "waybill/health.hpp"
 #include "waybill/subscriptions.hpp"
+#include "waybill/url.hpp"
 
 namespace waybill {
 
