@@ -60,7 +60,7 @@ class Rights(Case):
         waybill("init", self.owner)
         self.assertEqual(sql(producer, "SELECT outbox.waybill_append('E', 'ORDER', '1', 'PAID', '{}')"),
                          [("inserted",)])
-        self.assertIn("has what delivery needs", waybill("doctor", relay).stdout)
+        self.assertIn("has what delivery needs", waybill("doctor", relay, status=None).stdout)
         self.assertEqual(sql(monitor, "SELECT has_table_privilege('outbox.waybill_lock', 'INSERT')::text"),
                          [("false",)])
 

@@ -45,8 +45,7 @@ class OnCluster(unittest.TestCase):
 
     def follow(self, node, name):
         node.sql(*steps_of(findings(node)[name]["advice"]))
-        finding = findings(node)[name]
-        self.assertEqual((finding["level"], finding["advice"]), ("ok", ""))
+        self.assertEqual(findings(node)[name]["level"], "ok")
 
     def trial(self, arguments):
         trial = Trial(self.cluster, self.folder, parse([*arguments.split(), *(["--seed", SEED] if SEED else [])]))

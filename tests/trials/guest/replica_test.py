@@ -33,7 +33,9 @@ def state_of(server):
     """Any write changes this, and so does one that is rolled back if it has used up an id."""
     with server.session() as ask:
         if kind == "postgres":
-            tables = ask("SELECT tablename FROM pg_tables WHERE schemaname = 'public' ORDER BY 1")
+            # A standby can't read an unlogged table, such as waybill_lock.
+            tables = ask("SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' "
+                         "AND relpersistence = 'p' ORDER BY 1")
             return [ask(f"SELECT t::text FROM {table} AS t ORDER BY 1") for table, in tables]
         return (server.transactions(), ask("SHOW DATABASES"),
                 [ask(f"SHOW CREATE TABLE {table}") + ask(f"CHECKSUM TABLE {table}") for table, in ask("SHOW TABLES")])
