@@ -10,7 +10,7 @@ waybill_sources(waybill_backends src/sql
   COLD deletion option_rules queries referenced_rows removal_scope sql_template)
 waybill_sources(waybill_backends src/sql/claim
   HOT claim_passes holding_events new_event_cursor refused_rows saved_cursor write_once_rows
-  COLD repetitions)
+  COLD repetitions scheduled_order)
 waybill_sources(waybill_backends src/sql/schema
   COLD archive_columns drift drift_findings first_notes init_run init_script schema table_facts table_maker table_shape)
 waybill_sources(waybill_backends src/sql/times HOT time_zone COLD stored_ages zone_question zone_watch)

@@ -8,14 +8,14 @@ waybill_sources(waybill_core src/base
 waybill_sources(waybill_core src/base/url COLD database_url driver_options options redaction url)
 waybill_sources(waybill_core src/engine/event
   HOT endpoint event event_no lifecycle limits long_texts origin published routing snowflake wait
-  COLD retry_policy)
+  COLD aggregate_order retry_policy)
 waybill_sources(waybill_core src/engine/codec
   HOT binary_body cloudevents codec envelope json json_grammar json_object json_path quick_json
   COLD masked_answer)
 waybill_sources(waybill_core src/engine/store
   HOT appender claim_selector default_services event_repository marks ordered_append partition_lease store_logic
     store_services subscription_tables
-  COLD ages change_log clock_watch json_note lease product_layouts table_model writer_findings)
+  COLD ages change_log clock_watch due_times json_note lease product_layouts table_model writer_findings)
 waybill_sources(waybill_core src/engine/rules COLD rule_specs ruled_options store_rules)
 waybill_sources(waybill_core src/engine/flow
   HOT destination_flow flow_control flow_limits gate rate_limit type_filter
@@ -43,8 +43,8 @@ if(WAYBILL_WITH_SUBSCRIPTIONS OR WAYBILL_BUILD_TESTS)  # The contract of stores 
   waybill_sources(waybill_core src/features/subscriptions
     HOT deliveries fan_out fan_out_record filter_index history queue records scans sender_loop subscription
       subscription_relay transaction under_way worker workers
-    COLD commands expiry inspection leases replay secrets subscription_deliveries subscription_runner
-      subscription_service subscriptions)
+    COLD commands expiry inspection leases replay scheduled_deliveries secrets subscription_deliveries
+      subscription_runner subscription_service subscriptions)
 else()
   waybill_sources(waybill_core src/features/subscriptions COLD filter_index left_out subscription)
 endif()

@@ -1,9 +1,11 @@
 #pragma once
 // Which events a claim takes. This header is internal.
 
+#include <functional>
 #include <unordered_map>
 #include <utility>
 
+#include "core/internal/aggregate_order.hpp"
 #include "core/internal/write_once_table.hpp"
 #include "waybill/detail/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
@@ -12,8 +14,8 @@
 namespace waybill {
 
 /// Returns whether a scan by due time has skipped so many events (`passed`) for those that it claimed (`taken`) that
-/// reading aggregate by aggregate is cheaper. Scheduled events are found in the order of their due times, but those of
-/// one aggregate must go in the order of their ids. Where the two differ, the scan meets many that it has to skip.
+/// reading aggregate by aggregate is cheaper. Events with a due time are found in the order of those times, but a claim
+/// takes those of one aggregate by rising ids. Where the two differ, the scan meets many that it has to skip.
 [[nodiscard]] constexpr bool is_walk_wasteful(std::size_t passed, std::size_t taken) noexcept {
   return passed >= 64 && passed >= 8 * taken;
 }
@@ -161,9 +163,27 @@ class Selection {
     return leased != last_leased_->end() && leased->second > event.id;
   }
 
+  /// Returns the event of the aggregate that this claim may take next, or 0.
+  std::int64_t head_of(const IdSet& ids) {
+    auto run = runs_.find(&ids);
+    if (run == runs_.end()) {
+      const std::int64_t first = lowest_id_of(ids);
+      if (first == 0 || !is_scheduled(table_.at(first))) return first;
+      std::vector<OrderKey> events;
+      for (const std::int64_t id : ids)
+        if (!taken_.contains(id) && !is_passed(id)) events.push_back(order_key_of(table_.at(id), request_.dead_head));
+      run = runs_.emplace(&ids, ids_in_order(events)).first;
+      keep_rising(run->second, std::less{});
+      std::reverse(run->second.begin(), run->second.end());
+    }
+    std::vector<std::int64_t>& rest = run->second;
+    while (!rest.empty() && taken_.contains(rest.back())) rest.pop_back();
+    return rest.empty() ? 0 : rest.back();
+  }
+
   /// The first unsettled event of the aggregate that is neither in this claim nor a dead one to be passed. Within a
   /// claim it only moves on, so its place is kept.
-  std::int64_t head_of(const IdSet& ids) {
+  std::int64_t lowest_id_of(const IdSet& ids) {
     if (const std::int64_t first = *ids.begin(); !taken_.contains(first) && !is_passed(first)) return first;
     IdIterator& head = heads_.try_emplace(&ids, ids.begin()).first->second;
     while (head != ids.end() && (taken_.contains(*head) || is_passed(*head))) ++head;
@@ -182,6 +202,9 @@ class Selection {
   bool lending_{false};
   IdSet taken_;
   std::unordered_map<const IdSet*, IdIterator> heads_;
+  /// For each aggregate in which this claim has come to a scheduled event, the events that it may still take, the last
+  /// one first.
+  std::unordered_map<const IdSet*, std::vector<std::int64_t>> runs_;
   std::optional<std::unordered_map<const IdSet*, std::int64_t>> last_leased_;
 };
 

@@ -52,7 +52,8 @@ class WaitRows {
 /// Detects steps of the clock for one repository. Thread-confined.
 ///
 /// No index covers the start of a wait, so the first check, and each one after a step back, reads all waits that end in
-/// the future. Other checks read the latest few and a rotating sample, to catch steps that this process missed.
+/// the future. Other checks read the latest few and a rotating sample, to catch steps that this process missed. Pending
+/// events may be millions of scheduled ones, which no step concerns, so the first check reads only a page of those.
 class ClockWatch {
  public:
   static constexpr std::size_t kSampleRows = 16;     ///< The rows of one read while no step is suspected.
@@ -89,7 +90,8 @@ class ClockWatch {
 
   bool uses_real_clock_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;
-  std::array<WaitScanProgress, 3> status_scans_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
+  std::array<WaitScanProgress, 3> status_scans_{{{Status::in_progress}, {Status::failed}, {Status::pending, {}, 0}}};
+  bool is_first_check_{true};
   StepDetector clock_step_detector_;
   bool reached_expired_limit_{false};  ///< The last check found as many expired leases as its limit allowed.
 };

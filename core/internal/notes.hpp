@@ -146,6 +146,8 @@ inline constexpr std::string_view kRoutes = "routes";
 /// + a number. JSON with ten minutes or ten hours of the routes' history, by relays.
 inline constexpr std::string_view kMinutes = "minutes ";
 inline constexpr std::string_view kHours = "hours ";
+/// The due times of scheduled events that have failed (DueTimes), by relays.
+inline constexpr Note<std::string> kDueTimes{"due times"};
 /// + the ages of archive and purge. `TIME OWNER`: which process does the retention work, and until when.
 inline constexpr Note<std::string> kUpkeep{"upkeep "};
 /// JSON with the time, the error and the retention of the last pass of maintenance that failed, by that pass.

@@ -34,8 +34,14 @@ void require_sensible(const PublishedRequest& request);
 /// Returns the statuses of the events to which the change applies.
 [[nodiscard]] StatusSet statuses_before(EventChange::Kind kind) noexcept;
 [[nodiscard]] inline ExpiredLease expired_lease_of(const Event& event) {
-  return {token_of(event),       event.event_type,      event.retry_count,
-          event.max_retry_count, event.publish_channel, event.topic};
+  return {token_of(event),
+          event.event_type,
+          event.retry_count,
+          event.max_retry_count,
+          event.publish_channel,
+          event.topic,
+          event.lock_until ? std::nullopt : std::optional(event.update_time),
+          event.next_retry_time && !event.fail_reason};
 }
 
 /// An event that the request's owner holds: published, maybe, but not settled yet.

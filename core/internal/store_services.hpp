@@ -5,7 +5,6 @@
 #include <map>
 #include <memory>
 
-#include "core/internal/saved_routes.hpp"
 #include "core/internal/write_once_table.hpp"
 #include "waybill/event_repository.hpp"
 
@@ -142,12 +141,22 @@ class StoreServices {
   [[nodiscard]] std::uint64_t next_claim_turn() noexcept { return claim_count_++; }
   /// Returns the time that a ClaimSelector gives its events as their position in a replay (published.hpp).
   [[nodiscard]] virtual Timestamp position_time(Timestamp now) { return now; }
+  /// The front of the store, in which a ClaimSelector has found only events of other routes.
+  struct ForeignBacklog {
+    std::int64_t last_id{0};
+    Timestamp read_at{};
+    Duration rest{0};  ///< It is not read again for so long. It is 0 if no backlog is known.
+    std::uint64_t full_scan{0};
+  };
+  /// Returns what the selectors of this connection know, by their routes.
+  [[nodiscard]] std::map<std::string, ForeignBacklog>& foreign_backlogs() noexcept { return foreign_backlogs_; }
 
  protected:
   IEventRepository& repository_;
 
  private:
   std::uint64_t claim_count_{0};
+  std::map<std::string, ForeignBacklog> foreign_backlogs_;
 };
 
 /// Returns the filter for the events that stats() counts.

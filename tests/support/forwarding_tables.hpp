@@ -27,6 +27,9 @@ class ForwardingTables : public ISubscriptionTables {
   Ids try_lock_events(IdList events) override { return inner_.try_lock_events(events); }
   bool is_before(Id a, Id b) override { return inner_.is_before(a, b); }
   bool has_fixed_create_time() override { return inner_.has_fixed_create_time(); }
+  std::vector<Timed> timed_after(const PendingPlace& place, std::size_t limit) override {
+    return inner_.timed_after(place, limit);
+  }
   Ids unoffered(std::optional<PendingPlace>& place, std::size_t limit) override {
     return inner_.unoffered(place, limit);
   }

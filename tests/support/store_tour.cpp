@@ -285,6 +285,19 @@ void adopt_in_every_way(const std::function<std::unique_ptr<IEventRepository>(co
     model.skip_existing = true;
     (void)adopt(model);
   }
+
+  run("CREATE TABLE timer" + columns + "(id))");
+  run("INSERT INTO timer VALUES (1, 'a', 0, '2099-01-01 00:00:00'), (2, 'b', 0, '2099-01-01 00:00:00')");
+  TableModel timers = model_of("timer", "", "timer_delivery");
+  timers.columns = {{"event_payload", "body"}, {"next_retry_time", "made"}};
+  timers.status = {};
+  timers.time_zone = "+00:00";
+  const auto copies = adopt(timers);
+  for (const char* statement :
+       {"UPDATE timer SET done = 1", "UPDATE timer SET made = '2098-01-01 00:00:00'", "DELETE FROM timer"}) {
+    run(statement);
+    deliver(*copies);
+  }
 }
 
 }  // namespace waybill::test

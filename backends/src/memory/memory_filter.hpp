@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "core/internal/saved_routes.hpp"
 #include "core/internal/store_services.hpp"
 #include "memory_database.hpp"
 #include "waybill/store_logic.hpp"

@@ -6,10 +6,10 @@
 #include <functional>
 
 #include "common/requests.hpp"
+#include "core/internal/aggregate_order.hpp"
 #include "core/internal/claim_selection.hpp"
 #include "core/internal/notes.hpp"
 #include "core/internal/rule_values.hpp"
-#include "core/internal/saved_routes.hpp"
 #include "core/internal/text.hpp"
 #include "features/subscriptions/memory_subscriptions.hpp"
 #include "memory_append.hpp"
@@ -127,6 +127,10 @@ ClaimResult MemoryRepository::claim(const ClaimRequest& request) {
   for (const std::int64_t id : selection.taken())
     if (const Event* event = table.update(id, [&](Event& row) { return claim_event(row, request, at); }))
       result.events.push_back(*event);
+  // Subscriptions search only the pending events for those that have fallen due.
+  for (const Event& event : result.events)
+    if (const std::optional<Timestamp> time = scheduled_time_of(event))
+      db_->subscriptions.note_changed(event.id, *time);
   if (!result.events.empty()) db_->announce();
   if (!result.events.empty() && db_->position_time(at) != at)
     for (Event& event : result.events) table.set_claim_time(event.id, event.last_publish_time.emplace(db_->last_claim));

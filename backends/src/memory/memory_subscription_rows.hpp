@@ -35,9 +35,10 @@ struct MemorySubscriptionRows {
     });
   }
 
-  /// Queues an event that was cancelled, dropped or appended behind a higher id, so that its deliveries follow.
-  void note_changed(Id event) {
-    if (!subscriptions_by_id.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
+  /// Queues an event that subscriptions would not come across, such as a cancelled one, so that its deliveries follow.
+  void note_changed(Id event, Timestamp scheduled_for = {}) {
+    if (!subscriptions_by_id.empty())
+      deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event, scheduled_for);
   }
 
   std::map<Id, StoredSubscription> subscriptions_by_id;

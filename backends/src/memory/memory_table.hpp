@@ -84,7 +84,7 @@ class MemoryTable {
 
   [[nodiscard]] const IdSet& fresh() const { return fresh_; }
   /// These two serve claims that keep each aggregate's order. They return the new events that are the first unfinished
-  /// ones of their aggregates, and those whose unfinished predecessor is dead.
+  /// ones of their aggregates or may pass a scheduled one, and those whose unfinished predecessor is dead.
   [[nodiscard]] const IdSet& fresh_heads() const { return fresh_heads_; }
   [[nodiscard]] const IdSet& fresh_behind_dead() const { return fresh_behind_dead_; }
   [[nodiscard]] const IdsByTime& scheduled() const { return scheduled_; }
@@ -185,7 +185,7 @@ class MemoryTable {
 
   void update_head_indexes(const IdSet& aggregate, std::int64_t id) {
     const bool is_fresh = aggregate.contains(id) && fresh_.contains(id);
-    const bool is_head = is_fresh && *aggregate.begin() == id;
+    const bool is_head = is_fresh && (*aggregate.begin() == id || is_scheduled(at(*--aggregate.lower_bound(id))));
     set_membership(fresh_heads_, id, is_head);
     set_membership(fresh_behind_dead_, id, is_fresh && !is_head && dead_.contains(*--aggregate.lower_bound(id)));
   }

@@ -30,7 +30,7 @@ ClaimScanFloors::ClaimScanFloors(SessionValues& values)
 // Recomputes the floors if that is due. The query `floor_facts` scans from the current floor, or in a sweep from the
 // start. It returns these columns, each of which is NULL if there is no such row:
 // - 0: the first id of a new or leased event;
-// - 1: the first id of a failed or delayed event. Outside a sweep, it is the current floor if there is any such event;
+// - 1: the first id of a failed or delayed event. Outside a sweep or if they are many, it is where the scan began;
 // - 2: the table's lowest id, only in a sweep;
 // - 3: its highest id;
 // - 4: the transactions that are writing to the table, separated by blanks.

@@ -55,9 +55,9 @@ template <class Check>
   using Level = Finding::Level;
   const std::int64_t leaseless = statements.integer(statements.text("count_leaseless"));
   if (leaseless != 0)
-    return {Level::error, "leases",
+    return {Level::warning, "leases",
             std::to_string(leaseless) + " events are in progress without a lease: set by a foreign program",
-            "set lock_until of these rows to a past time; a relay then takes them back"};
+            "a relay takes each back one lease after its last change; stop that program if it still sends events"};
   const std::int64_t expired = first_integer(leaked).value_or(0);
   if (expired == 0) return {Level::ok, "leases", "none has leaked", {}};
   return {Level::warning, "leases",

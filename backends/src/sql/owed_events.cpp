@@ -3,6 +3,7 @@
 #include <unordered_map>
 
 #include "common/text_lists.hpp"
+#include "core/internal/aggregate_order.hpp"
 #include "core/internal/hash.hpp"
 #include "sql/counters.hpp"
 #include "sql/referenced_rows.hpp"
@@ -108,8 +109,17 @@ void queue_unoffered_claimed_events(Table& table, std::span<const Event> events)
   if (events.empty()) return;
   const std::string& name = table.traits().name;
   if_subscribed(table.rows(), name, [&] {
-    insert_queued_deliveries(table.rows(), changed_events_queue_number(name), unoffered_ids(table, events),
-                             Timestamp{});
+    std::unordered_map<std::int64_t, Timestamp> due_times;
+    for (const Event& event : events)
+      if (const std::optional<Timestamp> time = scheduled_time_of(event)) due_times.emplace(event.id, *time);
+    const std::int64_t queue = changed_events_queue_number(name);
+    const std::vector<std::int64_t> ids = unoffered_ids(table, events);
+    insert_rows_in_batches(table.rows(), "queue_put", "(?, ?, ?)", std::span(ids),
+                           [&](Statement& row, std::int64_t id) {
+                             const auto time = due_times.find(id);
+                             row.add(queue).add_id(id).add(
+                                 (time == due_times.end() ? Timestamp{} : time->second).time_since_epoch().count());
+                           });
   });
 }
 

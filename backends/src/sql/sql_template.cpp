@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "core/internal/aggregate_order.hpp"
 #include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
@@ -16,6 +17,12 @@ constexpr std::string_view kScheduled =
     "COALESCE(publish_status = 0 AND retry_count = 0 AND last_publish_time IS NULL "
     "AND next_retry_time > create_time + {shortest_schedule}, 1 = 0)";
 constexpr std::string_view kHolds = "(NOT {scheduled} OR next_retry_time <= {claim_time})";
+// These two make an OrderKey; see Hold in claim/holding_events.hpp.
+constexpr std::string_view kHold =
+    "CASE WHEN retry_count > 0 AND version >= 16 THEN 3 WHEN NOT {scheduled} THEN 1 "
+    "WHEN next_retry_time <= {claim_time} THEN 2 ELSE 0 END";
+static_assert(kClaimsOfBadEvent == 16);
+constexpr std::string_view kOrderTime = "CASE WHEN {scheduled} THEN next_retry_time ELSE create_time END";
 
 std::string number(Status status) { return std::to_string(static_cast<int>(status)); }
 
@@ -34,6 +41,8 @@ std::string value_of(std::string_view name, std::span<const Substitution> extra)
   if (name == "dead") return std::string(kDead);
   if (name == "scheduled") return std::string(kScheduled);
   if (name == "holds") return std::string(kHolds);
+  if (name == "hold") return std::string(kHold);
+  if (name == "order_time") return std::string(kOrderTime);
   for (const Status status : kAllStatuses)
     if (to_string(status) == name) return number(status);
   for (const Transition& row : kTransitions) {

@@ -102,6 +102,9 @@ class Table {
   virtual void show(std::span<const std::int64_t> /*ids*/) {}
   virtual void write_back_settled(std::span<const Settlement> /*settlements*/,
                                   std::span<const SettleStatus> /*statuses*/) {}
+  /// Brings the scheduled events that are falling due in line with their rows in the user's table. Returns whether
+  /// it has left some to the next call.
+  virtual bool reread_due_rows() { return false; }
   virtual void on_rollback() noexcept {}
   /// Reports that another connection has committed since the last claim. Stores that can't tell never call it.
   virtual void on_external_commit() noexcept {}

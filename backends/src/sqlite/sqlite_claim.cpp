@@ -15,13 +15,16 @@ namespace waybill::sqlite {
 namespace {
 
 namespace texts = sql::sqlite;
+using backends::Hold;
 
 constexpr std::string_view kByteKeys = "byte_keys";  // a counter, so that the next relay knows as well
 
 // What a constrained scan looks at: columns of the row's front, in this order.
 constexpr std::string_view kLean =
-    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
-constexpr int kIsDueColumn = 8;  // behind kLean in aggregate_run and held_run
+    "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key, "
+    "next_retry_time IS NOT NULL AND {scheduled}";
+constexpr int kIsScheduledColumn = 8;
+constexpr int kIsDueColumn = 9;  // behind kLean in aggregate_run and held_run
 constexpr std::string_view kAggregateOnly = "id, next_retry_time, aggregate_type, aggregate_id";
 constexpr std::string_view kPlace = "id, next_retry_time";
 constexpr std::string_view kWhole = "{columns}";
@@ -34,6 +37,17 @@ std::string aggregate_key(const Statement& lean_row) {
 }
 
 }  // namespace
+
+std::optional<std::int64_t> ClaimScanner::Aggregate::next_of_run() const {
+  if (!run) return std::nullopt;
+  const auto next = std::upper_bound(run->begin(), run->end(), last_taken);
+  return next == run->end() ? std::nullopt : std::optional(*next);
+}
+
+void ClaimScanner::start_over() noexcept {
+  ClaimPasses::start_over();
+  scheduled_order_.forget();
+}
 
 void ClaimScanner::note_change() noexcept {
   cursor_.note_change();
@@ -55,6 +69,7 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, Timestamp now, bool
 bool ClaimScanner::begin_passes() {
   aggregates_.clear();
   holding_.begin_claim(*request_, now_);
+  scheduled_order_.begin_claim(*request_, now_);
   walks_retries_ = false;
   reads_front_ = request_->ordering == Ordering::aggregate && !order_index_.is_whole();
   front_end_ = kNoStart;
@@ -181,7 +196,10 @@ bool ClaimScanner::may_take(const Statement& row) {
   note_key_types(row);
   if (!request_->partitions.has(row.text(3)) || is_passed(row.integer(0))) return false;
   const std::optional<std::string> topic = row.optional_text(5);
-  if (!accepts(request_->routes, row.text(4), topic)) return false;
+  if (!accepts(request_->routes, row.text(4), topic)) {
+    ++foreign_count_;
+    return false;
+  }
   if (quota_.limits() && !quota_.allows(row.text(4), topic, row.text(6), row.optional_text(7).value_or("")))
     return false;
   if (request_->ordering == Ordering::aggregate) {
@@ -197,30 +215,49 @@ bool ClaimScanner::may_take(const Statement& row) {
 
 // What this claim took of an aggregate is always its front, so only what stands between that and the row can block.
 bool ClaimScanner::blocked(const Statement& row, Aggregate& aggregate) {
-  const auto has_between = [&](const std::vector<std::int64_t>& ids) {
-    const auto next = std::upper_bound(ids.begin(), ids.end(), aggregate.last_taken);
-    return next != ids.end() && *next < row.integer(0);
-  };
-  std::optional<bool> is_held = holding_.reads_by_state() ? std::nullopt : has_earlier(row, aggregate.last_taken, true);
-  if (!is_held) {
-    if (const auto* ids = holding_.of(row.text(2), row.text(3), row.integer(0))) return has_between(*ids);
-    is_held = has_earlier(row, aggregate.last_taken, false);
+  const std::int64_t id = row.integer(0);
+  if (aggregate.run) return aggregate.next_of_run() != id;
+  std::optional<Hold> hold = holding_.reads_by_state() ? std::nullopt : earlier_hold(row, aggregate.last_taken, true);
+  if (const auto* events = hold ? nullptr : holding_.of(row.text(2), row.text(3), id)) {
+    const auto first = std::ranges::upper_bound(*events, aggregate.last_taken, {}, &OrderKey::id);
+    hold = first == events->end() || first->id >= id ? Hold::none : first->is_scheduled ? Hold::due : Hold::by_id;
+  } else {
+    if (!hold) hold = earlier_hold(row, aggregate.last_taken, false);
+    if (hold != Hold::by_id && reads_front_) {
+      if (!read_front(id)) return true;
+      const auto first = std::upper_bound(aggregate.new_ids.begin(), aggregate.new_ids.end(), aggregate.last_taken);
+      if (first != aggregate.new_ids.end() && *first < id) return true;
+    }
   }
-  return is_held == true || (reads_front_ && (!read_front(row.integer(0)) || has_between(aggregate.new_ids)));
+  if (hold == Hold::by_id || hold == Hold::bad) return true;
+  if (hold == Hold::none && row.integer(kIsScheduledColumn) == 0) return false;
+  read_run(row, aggregate);
+  return aggregate.next_of_run() != id;
 }
 
-std::optional<bool> ClaimScanner::has_earlier(const Statement& row, std::int64_t after, bool may_give_up) {
+void ClaimScanner::read_run(const Statement& row, Aggregate& aggregate) {
+  std::vector<std::int64_t>& run = aggregate.run.emplace();
+  if (reads_front_ && !read_front(kNoEnd)) return;
+  std::map<backends::AggregateKey, std::vector<std::int64_t>> order;
+  const auto entry = order.try_emplace({std::string(row.text(2)), std::string(row.text(3))}).first;
+  scheduled_order_.read(order, reads_front_ ? &aggregate.new_ids : nullptr);
+  run = std::move(entry->second);
+  std::erase_if(run, [&](std::int64_t id) { return id <= aggregate.last_taken; });
+  keep_rising(run, std::less{});
+}
+
+std::optional<Hold> ClaimScanner::earlier_hold(const Statement& row, std::int64_t after, bool may_give_up) {
   for (unsigned as_bytes = 0; as_bytes < (byte_keys_ ? 4U : 1U); ++as_bytes) {  // a bit for each part of the key
     Statement& earlier = statements_.get(reads_front_ ? texts::earlier_held : texts::earlier_unsettled).add(now_);
     (as_bytes & 1U) != 0 ? earlier.add_bytes(row.text(2)) : earlier.add(row.text(2));
     (as_bytes & 2U) != 0 ? earlier.add_bytes(row.text(3)) : earlier.add(row.text(3));
     for (const Query one(earlier.add(after, row.integer(0), request_->dead_head == DeadHead::block)); one->next();) {
-      if (one->integer(0) != 0) return true;
+      if (const Hold hold = backends::hold_of(*one, 0); hold != Hold::none) return hold;
       holding_.count_passed(1);
       if (may_give_up && holding_.reads_by_state()) return std::nullopt;
     }
   }
-  return false;
+  return Hold::none;
 }
 
 bool ClaimScanner::read_front(std::int64_t id) {
@@ -249,6 +286,7 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   // front of it may still be taken.
   Walk walk;
   walk.last_id = after;
+  foreign_count_ = 0;
   std::vector<Event> found;
   {
     const Query query(
@@ -266,20 +304,29 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
     }
   }
   for (auto& [key, aggregate] : aggregates_) aggregate.closed = false;
+  walk.foreign = foreign_count_;
   walk.taken = take_places(std::move(found), most);
   return walk;
 }
 
 std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) {
   std::vector<Event> found;
-  {
-    const std::string_view text = reads_front_ ? texts::held_run : texts::aggregate_run;
-    // If the aggregate may begin with many scheduled events, the search begins at the settled one.
-    const std::int64_t from = holding_.reads_by_state() ? hints.back() : kNoStart;
-    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(now_, hints.back(), from, until));
+  const std::string_view text = reads_front_ ? texts::held_run : texts::aggregate_run;
+  // If the aggregate may begin with many scheduled events, the search begins at the settled one.
+  std::optional<std::int64_t> from = holding_.reads_by_state() ? hints.back() : kNoStart;
+  while (const std::optional<std::int64_t> first = std::exchange(from, std::nullopt)) {
+    const Query run(statements_.get(text, kLean.data(), {{"what", kLean}}).add(now_, hints.back(), *first, until));
     while (has_room(found, most) && run->next() && run->integer(kIsDueColumn) != 0 &&
-           (takes_new_ || !run->is_null(1)) && may_take(*run))
-      read_whole(*run, found);
+           (takes_new_ || !run->is_null(1))) {
+      if (may_take(*run)) {
+        read_whole(*run, found);
+        continue;
+      }
+      // Among scheduled events, the next to go may be anywhere.
+      const std::optional<std::int64_t> next = aggregates_[aggregate_key(*run)].next_of_run();
+      if (next != first && next != run->integer(0)) from = next;
+      break;
+    }
   }
   return take_places(std::move(found), most);
 }

@@ -9,6 +9,7 @@
 
 #include "sql/claim/claim_passes.hpp"
 #include "sql/claim/holding_events.hpp"
+#include "sql/claim/scheduled_order.hpp"
 #include "sqlite/sqlite_order_index.hpp"
 #include "sqlite/sqlite_statement.hpp"
 
@@ -21,10 +22,11 @@ namespace waybill::sqlite {
 /// in time for retries and scheduled ones.
 class ClaimScanner final : public backends::ClaimPasses {
  public:
-  explicit ClaimScanner(Statements& statements) : statements_(statements) {}
+  explicit ClaimScanner(Statements& statements) : statements_(statements) { cursor_.expect_ids_in_order(); }
 
   /// Without `writes`, which is for claims of one event, the row stays as it is.
   [[nodiscard]] ClaimResult claim(const ClaimRequest& request, Timestamp now, bool writes);
+  void start_over() noexcept override;
   /// Rows that were passed over are looked at again after a while.
   [[nodiscard]] bool has_passed_rows() const noexcept { return cursor_.engaged(); }
   /// Any row may have changed since the last claim, also among those that it has passed over.
@@ -40,6 +42,11 @@ class ClaimScanner final : public backends::ClaimPasses {
     std::int64_t last_taken{kNoStart};
     bool closed{false};
     std::vector<std::int64_t> new_ids;  ///< Without the whole index, its new events up to `front_end_`.
+    /// Once the claim has come to a scheduled event of it, the events that it may take, by rising id.
+    std::optional<std::vector<std::int64_t>> run;
+
+    /// Returns the next of those.
+    [[nodiscard]] std::optional<std::int64_t> next_of_run() const;
   };
 
   bool begin_passes() override;
@@ -55,9 +62,10 @@ class ClaimScanner final : public backends::ClaimPasses {
   std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) override;
   [[nodiscard]] bool may_take(const Statement& row);
   [[nodiscard]] bool blocked(const Statement& row, Aggregate& aggregate);
-  /// Returns whether the index by aggregate has an event before the row that holds it, or nullopt if it has too many
-  /// scheduled ones and `may_give_up`.
-  [[nodiscard]] std::optional<bool> has_earlier(const Statement& row, std::int64_t after, bool may_give_up);
+  /// Returns how the first event between `after` and the row holds the aggregate, as far as the index by aggregate has
+  /// it. Returns nullopt if that has too many scheduled ones and `may_give_up`.
+  [[nodiscard]] std::optional<backends::Hold> earlier_hold(const Statement& row, std::int64_t after, bool may_give_up);
+  void read_run(const Statement& row, Aggregate& aggregate);
   /// Reads the new events before this id. Returns false if they are too many.
   [[nodiscard]] bool read_front(std::int64_t id);
   /// Reads a whole row for take().
@@ -74,6 +82,7 @@ class ClaimScanner final : public backends::ClaimPasses {
   Statements& statements_;
   OrderIndex order_index_{statements_};
   backends::HoldingEvents holding_{statements_};
+  backends::ScheduledOrder scheduled_order_{statements_, holding_};
   // Of the running claim:
   bool walks_retries_{false};
   bool reads_front_{false};  ///< It keeps order, and the index lacks new events.

@@ -100,7 +100,7 @@ struct ExchangeResult {
   ClaimResult claimed;
 };
 
-/// An event in progress whose lease has run out.
+/// An event in progress whose lease has run out, or that has none.
 struct ExpiredLease {
   Token token;
   std::string event_type;
@@ -108,6 +108,8 @@ struct ExpiredLease {
   std::int32_t max_retry_count{0};
   std::string publish_channel;
   std::optional<std::string> topic{};
+  std::optional<Timestamp> unleased_since{};  ///< The last change of a row that another program has given no lease.
+  bool has_due_time{false};                   ///< The row has a due time, and no failure has overwritten it yet.
 };
 
 }  // namespace waybill

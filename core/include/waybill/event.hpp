@@ -47,7 +47,7 @@ inline constexpr std::int32_t kDefaultAttempts = 40;
 struct NewEvent : EventContent {
   std::int32_t max_retry_count{kDefaultAttempts};  ///< failed attempts allowed; 0: the first failure is final
   std::optional<Timestamp> next_retry_time;        ///< not delivered before; nullopt: at once
-  std::optional<Timestamp> create_time;  ///< when it happened; nullopt: the store's now. Says nothing about order
+  std::optional<Timestamp> create_time;            ///< when it happened; nullopt: the store's now
   /// The row's id, which is positive and decides the order; nullopt: the store gives the next. If another event has it,
   /// the append throws StorageError `invalid`. An existing table of another layout takes none.
   std::optional<std::int64_t> id{};
@@ -71,7 +71,7 @@ struct DeliveryState {
   bool operator==(const DeliveryState&) const = default;
 };
 
-/// One row. Order within an aggregate is by `id`, never by time.
+/// One row. Order within an aggregate is by `id`, except for a scheduled event (lifecycle.hpp).
 struct Event : EventContent, DeliveryState {
   std::int64_t id{0};
   bool deleted{false};

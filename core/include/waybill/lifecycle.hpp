@@ -97,7 +97,8 @@ inline constexpr Duration kShortestSchedule = std::chrono::seconds{5};
 }
 
 /// Returns whether an unfinished event has its place in the order of its aggregate. A scheduled one gets that only when
-/// it is due, so that tomorrow's timeout does not hold back what happens today.
+/// it is due, so that tomorrow's timeout does not hold back what happens today. Its place is then behind the events
+/// that were created before its due time.
 [[nodiscard]] constexpr bool holds_aggregate(const Event& event, Timestamp now) noexcept {
   return !is_scheduled(event) || is_due(event, now);
 }

@@ -57,13 +57,17 @@ class PageSelector {
 ///
 /// It heeds the order of each aggregate, routes, partitions, the limits of destinations in trouble, the shares of
 /// retries and scheduled events, and the bound on bytes. It stops asking for events once it has seen 500 that could go,
-/// and enough among them to fill the claim, so the cost of a claim does not grow with the backlog behind those.
+/// and enough among them to fill the claim, so the cost of a claim does not grow with the backlog behind those. Only
+/// while a scheduled event among them is due does it need the rest.
 class ClaimSelector {
  public:
   /// Calls `store.now()`. Throws StorageError `invalid` for a request without an owner, a limit or a lease.
   ClaimSelector(IEventRepository& store, const ClaimRequest& request);
   ~ClaimSelector();
 
+  /// Returns the id at which to begin, which may lie behind a long backlog of other routes. Call it first, or not at
+  /// all: a store that does not call it offers all its events.
+  [[nodiscard]] std::int64_t first_id();
   /// Offer the events by rising id until this returns false. Those for which is_final() holds may be left out.
   [[nodiscard]] bool offer(const Event& event);
   /// Call it once after that. It returns the ids of the events to claim.

@@ -4,6 +4,7 @@
 //
 // Each new event is "offered" to the subscriptions once, which means that it is checked against their filters. A
 // fan-out record ("mark") stores which of them were given the event ("takers"). Each of those gets a row in its queue.
+// A scheduled event is offered only when it is due.
 // A delivery that fails or has to wait moves from the queue to the subscription's deferred ("held") deliveries.
 
 #include <cstdint>
@@ -49,7 +50,8 @@ class ISubscriptionTables {
   struct Held {
     static constexpr Timestamp kNever = Timestamp::max();
     Id event{0};
-    /// A hash of the aggregate's type and id. It is inverted, and so negative, while the event is scheduled for later.
+    /// A hash of the aggregate's type and id. It is inverted, and so negative, while a scheduled event has
+    /// not taken its place in the aggregate's order.
     Id aggregate{0};
     Timestamp due{kNever};  ///< The time is kNever if the delivery is dead or behind an earlier one of its aggregate.
     bool dead{false};
@@ -95,10 +97,19 @@ class ISubscriptionTables {
   struct PendingPlace {
     std::optional<Timestamp> due{};  ///< Events without a time come first, then the delayed ones by their time.
     std::optional<Id> after{};
+    bool operator==(const PendingPlace&) const = default;
+  };
+  /// A pending event that has a due time.
+  struct Timed {
+    Id event{0};
+    Timestamp due{};
+    bool is_offered{false};
+    bool is_scheduled{false};  ///< Its due time is more than kShortestSchedule after its creation.
   };
 
   /// The queue of this number belongs to no subscription. It lists events that have changed in a way that subscriptions
   /// must follow. A store adds an event in the transaction that cancels it, or that claims it before it was offered.
+  /// Queued::since is the due time if a scheduled event was claimed, and otherwise Timestamp{}.
   static constexpr Id kChanged = 0;
 
   virtual ~ISubscriptionTables() = default;
@@ -133,8 +144,12 @@ class ISubscriptionTables {
   [[nodiscard]] virtual std::vector<Event> events(const EventFilter& filter, const Page& page) = 0;
   /// Returns the ids of events, including those that are marked as deleted.
   [[nodiscard]] virtual Ids event_ids(const Walk& walk) = 0;
-  /// Works like event_ids(), but returns only the ids from `first` to `last` that have no mark.
+  /// Works like event_ids(), but returns only the ids from `first` to `last` that have no mark. It may leave out events
+  /// that are scheduled for later.
   [[nodiscard]] virtual Ids unmarked(Id first, Id last, std::size_t limit) = 0;
+  /// Returns the first pending events with a due time after `place`, by that time and then by id. A place without
+  /// `after` lies behind all events of its time. The default reads all pending events.
+  [[nodiscard]] virtual std::vector<Timed> timed_after(const PendingPlace& place, std::size_t limit);
 
   /// Locks the events until the transaction ends, and returns those that somebody else has locked, without waiting. It
   /// is called within write(). The default suits a store that has one writer at a time.
@@ -147,7 +162,7 @@ class ISubscriptionTables {
   /// Returns whether `create_time` never changes, so that it helps to tell two events with one id apart.
   [[nodiscard]] virtual bool has_fixed_create_time() { return false; }
   /// Looks at about `limit` pending events from `place` on, and returns those that were not offered. `place` is empty
-  /// at the start of a search, and is left empty at its end.
+  /// at the start of a search, and is left empty at its end. Events that are scheduled for later need not be searched.
   [[nodiscard]] virtual Ids unoffered(std::optional<PendingPlace>& /*place*/, std::size_t /*limit*/) { return {}; }
   /// Returns the pending events that were not offered and directly precede one of these in its aggregate, at most the
   /// first `limit`. It may return other events that were not offered, too. It is called within write().

@@ -39,6 +39,21 @@ bool has_retained_log_changed(const SourceStatus& one, const SourceStatus& other
   return one.held_bytes.value_or(0) >> 24U != other.held_bytes.value_or(0) >> 24U;
 }
 
+/// Returns the backlog of each route. A count reads all scheduled events too, so a short backlog is taken from a
+/// sample.
+std::vector<std::uint64_t> count_backlog(IEventRepository& store, const RouteFilter& routes) {
+  constexpr std::size_t kShortBacklog = 50;
+  const Timestamp now = store.now();
+  std::vector<ChannelBacklog> lines;
+  for (const Event& event : store.sample_backlog(kShortBacklog))
+    if (holds_aggregate(event, now) && !is_dead(event)) lines.push_back({event.publish_channel, event.topic, 1});
+  if (lines.size() < kShortBacklog) return count_by_route(lines, routes);
+  const bool has_one_route = routes.size() == 1 && accepts_all(routes);
+  return count_by_route(
+      has_one_route ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}} : store.backlog_by_channel(),
+      routes);
+}
+
 std::string text_with_advice(const Problem& problem) { return problem.detail + " -> " + cure_for(problem); }
 
 }  // namespace
@@ -243,11 +258,7 @@ void StatusWriter::write_history(IEventRepository& store) noexcept {
   };
   keep(dependencies_.sampler.take());
   run_and_log_errors(backlog_count_task_, [&] {
-    const RouteFilter filter = filter_of(dependencies_.routes);
-    const std::vector<ChannelBacklog> by_channel = filter.size() == 1 && accepts_all(filter)
-                                                       ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
-                                                       : store.backlog_by_channel();
-    const std::vector<std::uint64_t> counts = count_by_route(by_channel, filter);
+    const std::vector<std::uint64_t> counts = count_backlog(store, filter_of(dependencies_.routes));
     if (std::exchange(backlog_by_route_, counts) != counts || !unwritten_samples_.empty())
       keep(backlog_samples(dependencies_.routes, counts));
   });

@@ -46,6 +46,13 @@ WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 -- keys…, ? how many.
 DELETE FROM {source} WHERE {key_name} IN ({list}) ORDER BY {key_name} LIMIT ?
 
+-- name: adopted_changed
+-- ? from this due time, ? to that one, ? limit. Scheduled events, each with the RowChange that {change} finds.
+SELECT id, row_change FROM (
+    SELECT d.id AS id, {change} AS row_change FROM {delivery} AS d FORCE INDEX (idx_status_retry_time)
+    WHERE d.publish_status = 0 AND d.next_retry_time BETWEEN ? AND ? AND {awaits}) AS waiting
+WHERE row_change > 0 LIMIT ?
+
 -- name: adopted_done
 -- ? before, ? limit. Delivered, and their rows say so. Also under a clock that was ahead.
 SELECT id FROM {delivery} FORCE INDEX (idx_status_retry_time)
@@ -153,6 +160,11 @@ ON DUPLICATE KEY UPDATE event_version = {delivery}.event_version
 SELECT d.id FROM {source} AS t{by_status} STRAIGHT_JOIN {delivery} AS d ON {link}
 WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}){up_to} LIMIT ?
 
+-- name: adopted_reread
+-- ids… Scheduled events say what their rows say now. IGNORE and STRAIGHT_JOIN: as in adopted_refresh.
+UPDATE IGNORE {delivery} AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN {source} AS t{by_key} ON {link} SET {reread}
+WHERE d.id IN ({list}) AND {awaits}
+
 -- name: adopted_show
 -- ids… The table's rows say what became of their events, unless they were finished by hand or replaced.
 -- STRAIGHT_JOIN: else MariaDB scans a small table, and waits for every row of it that somebody has locked.
@@ -194,10 +206,12 @@ SELECT CAST({status} AS CHAR) FROM {source} AS t WHERE NOT ({known}) LIMIT 1
 
 -- name: adopted_unmarked
 -- ? event table, ? limit. Unfinished rows that were not offered to the subscriptions, where the key is the id.
+-- Scheduled ones are found by their times.
 SELECT {kept_key} FROM {source} AS t{by_status}
 WHERE {open} AND {visible} AND {has_key}
   AND (SELECT 1 FROM waybill_subscription_mark AS mark
        WHERE mark.event_table = ? AND mark.event_id = {kept_key}) IS NULL
+  AND (SELECT 1 FROM {delivery} AS d WHERE {link} AND {scheduled}) IS NULL
 ORDER BY 1 LIMIT ?
 
 -- name: adopted_unshown

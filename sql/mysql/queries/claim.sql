@@ -28,8 +28,8 @@ ORDER BY id LIMIT ?
 
 -- name: unsettled
 -- ? type, ids…, ? not beyond this id, ? whether dead events block, ? limit: what stands in front, in no order,
--- and whether it holds.
-SELECT aggregate_id, id, {holds} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+-- with its Hold.
+SELECT aggregate_id, id, {hold}, {order_time} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
 WHERE aggregate_type = ? AND aggregate_id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND id <= ?
   AND (? = 1 OR NOT {dead})
 LIMIT ?
@@ -38,31 +38,31 @@ LIMIT ?
 -- The first that hold one aggregate. The index has each status in an order of its own, so each has a part: ? type,
 -- ? ? id, ? not beyond this id, ? whether dead events block (in the first part only), ? limit. The id is also compared
 -- as bytes, because a user's column may ignore case, and another aggregate's events must not use up the limit.
-(SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+(SELECT id, {hold} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
  WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
    AND publish_status = 3 AND deleted = 0 AND id <= ? AND (? = 1 OR NOT {dead}) ORDER BY id LIMIT ?)
 UNION ALL
-(SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+(SELECT id, {hold} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
  WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
    AND publish_status = 1 AND deleted = 0 AND id <= ? ORDER BY id LIMIT ?)
 UNION ALL
-(SELECT id FROM biz_outbox_event FORCE INDEX (idx_aggregate)
+(SELECT id, {hold} FROM biz_outbox_event FORCE INDEX (idx_aggregate)
  WHERE aggregate_type = ? AND aggregate_id = ? AND CONVERT(aggregate_id USING utf8mb4) = CAST(? AS BINARY)
    AND publish_status = 0 AND deleted = 0 AND id <= ? AND {holds} ORDER BY id LIMIT ?)
 
 -- name: unsettled_rows
 -- ids…, ? whether dead events block: those that still stand in front. By the primary key: the other indexes hold what
 -- was settled.
-SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
+SELECT id, {hold} FROM biz_outbox_event FORCE INDEX (PRIMARY)
 WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted = 0 AND (? = 1 OR NOT {dead}) AND {holds}
 
 -- name: holding_by_state
 -- See holding_events.hpp. ? limit of new events; ? whether dead events block; ? whether the index has retry_count;
--- ? limit of the others. The last column is 0 for a new event, 1 for another that holds, and 2 for one that does not.
-(SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
+-- ? limit of the others. The fourth column is an event's Hold, or NULL for a new one.
+(SELECT id, aggregate_type, aggregate_id, NULL, create_time FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE publish_status = 0 AND next_retry_time IS NULL {fresh} AND deleted = 0 ORDER BY id LIMIT ?)
 UNION ALL
-(SELECT id, aggregate_type, aggregate_id, IF((? = 1 OR NOT {dead}) AND {holds}, 1, 2)
+(SELECT id, aggregate_type, aggregate_id, IF(? = 1 OR NOT {dead}, {hold}, 0), {order_time}
  FROM biz_outbox_event FORCE INDEX (idx_status_retry_time)
  WHERE (publish_status IN (1, 3) OR (publish_status = 0 AND next_retry_time <= {horizon})
         OR (? = 1 AND publish_status = 0 AND next_retry_time IS NULL AND retry_count <> 0)) AND deleted = 0

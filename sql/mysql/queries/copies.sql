@@ -50,6 +50,18 @@ WHERE c.waybill_id IS NULL ORDER BY {copy_order}{limit}
 SELECT c.waybill_id FROM {copy} AS c FORCE INDEX (PRIMARY) STRAIGHT_JOIN {original} AS t ON {original_of}
 WHERE c.waybill_id IN ({list}){locking}
 
+-- name: copy_differs
+NOT (c.{name} <=> {value})
+
+-- name: copy_again
+-- ids…
+UPDATE {copy} AS c FORCE INDEX (PRIMARY) STRAIGHT_JOIN {original} AS t ON {original_of} SET {assignments}
+WHERE c.waybill_id IN ({list})
+
+-- name: copy_cancel
+-- ids…
+UPDATE {copy} FORCE INDEX (PRIMARY) SET waybill_status = 4 WHERE waybill_id IN ({list}) AND waybill_status = 0
+
 -- name: copy_remove_originals
 -- ids… The rows that these copies were made of. A newer copy with the same key is that of another row.
 DELETE t FROM {copy} AS c FORCE INDEX (PRIMARY) STRAIGHT_JOIN {original} AS t ON {original_of}

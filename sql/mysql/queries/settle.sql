@@ -7,7 +7,7 @@ SET publish_status = {to:expire}, next_retry_time = CASE WHEN retry_count + 1 < 
     fail_reason = ?, retry_count = LEAST(retry_count + 1, 2147483647), update_time = UTC_TIMESTAMP(6),
     locked_by = NULL, lock_until = NULL
 WHERE id IN ({list}) AND version = ? AND COALESCE(locked_by, '') = ? AND {from:expire}
-  AND lock_until <= UTC_TIMESTAMP(6)
+  AND (lock_until IS NULL OR lock_until <= UTC_TIMESTAMP(6))
 
 -- name: settle_fail
 -- ? next time, ? reason, ids…, ? version, ? owner. Assignments go from left to right: retry_count comes last.
@@ -89,14 +89,15 @@ WHERE id IN ({list})
 -- name: expired
 -- ? limit. No index has lock_until, so this reads every event in progress.
 SELECT id FROM biz_outbox_event
-WHERE publish_status = 1 AND deleted = 0 AND lock_until <= UTC_TIMESTAMP(6)
+WHERE publish_status = 1 AND deleted = 0 AND (lock_until IS NULL OR lock_until <= UTC_TIMESTAMP(6))
 ORDER BY lock_until, id LIMIT ?
 
 -- name: expired_rows
 -- ids…: those whose lease is still over. Not locked: the settling UPDATE looks again.
-SELECT id, version, COALESCE(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic
+SELECT id, version, COALESCE(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic,
+    lock_until, update_time, next_retry_time IS NOT NULL AND fail_reason IS NULL
 FROM biz_outbox_event FORCE INDEX (PRIMARY)
-WHERE id IN ({list}) AND publish_status = 1 AND deleted = 0 AND lock_until <= UTC_TIMESTAMP(6)
+WHERE id IN ({list}) AND publish_status = 1 AND deleted = 0 AND (lock_until IS NULL OR lock_until <= UTC_TIMESTAMP(6))
 ORDER BY lock_until, id
 
 -- name: waits

@@ -76,10 +76,11 @@ SELECT subscription, MIN(queued) FROM waybill_subscription_held GROUP BY subscri
 SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY) WHERE id {onwards} ? ORDER BY id {direction} LIMIT ?
 
 -- name: unmarked_ids
--- ? from this id, ? to that one, ? event table, ? limit. `| 0`: a negative key is kept as its 64 bits.
+-- ? from this id, ? to that one, ? event table, ? now, ? limit. `| 0`: a negative key is kept as its 64 bits.
 SELECT id FROM biz_outbox_event FORCE INDEX (PRIMARY)
 WHERE id >= ? AND id <= ?
   AND (SELECT 1 FROM waybill_subscription_mark WHERE event_table = ? AND event_id = (id | 0)) IS NULL
+  AND ({scheduled} AND next_retry_time > ?) IS NOT TRUE
 ORDER BY id LIMIT ?
 
 -- name: pending_marks

@@ -4,14 +4,14 @@
 -- ids…
 UPDATE biz_outbox_event FORCE INDEX (PRIMARY)
 SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = UTC_TIMESTAMP(6),
-    update_time = UTC_TIMESTAMP(6)
+    update_time = UTC_TIMESTAMP(6), last_publish_time = COALESCE(last_publish_time, UTC_TIMESTAMP(6))
 WHERE id IN ({list}) AND {from:requeue} AND deleted = 0
 
 -- name: reschedule_rows
 -- ? the status that they must still have, ids… reschedule() of lifecycle.hpp.
 UPDATE biz_outbox_event FORCE INDEX (PRIMARY)
-SET publish_status = {pending}, retry_count = 0, next_retry_time = UTC_TIMESTAMP(6),
-    update_time = UTC_TIMESTAMP(6)
+SET last_publish_time = COALESCE(last_publish_time, IF({scheduled}, NULL, UTC_TIMESTAMP(6))),
+    publish_status = {pending}, retry_count = 0, next_retry_time = UTC_TIMESTAMP(6), update_time = UTC_TIMESTAMP(6)
 WHERE publish_status = ? AND id IN ({list}) AND deleted = 0
 
 -- name: set_due_rows

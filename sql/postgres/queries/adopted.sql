@@ -94,6 +94,12 @@ SELECT count(*) FROM (
 -- name: adopted_delete
 DELETE FROM {source} WHERE {key_name} IN ({list})
 
+-- name: adopted_changed
+SELECT id, row_change FROM (
+    SELECT d.id, {change} AS row_change FROM {delivery} AS d
+    WHERE {is_waiting} AND {awaits} AND d.next_retry_time BETWEEN ? AND ? OFFSET 0) AS waiting
+WHERE row_change > 0 LIMIT ?
+
 -- name: adopted_done
 SELECT id FROM {delivery}
 WHERE publish_status = 2 AND (update_time < ? OR update_time > $now + INTERVAL '1 minute'){unowed}
@@ -192,6 +198,9 @@ SELECT d.id FROM (SELECT * FROM {source} AS t WHERE {live} AND {visible}{up_to} 
     LATERAL (SELECT d.id FROM {delivery} AS d WHERE {link} AND d.publish_status <> 1 AND NOT ({current}) OFFSET 0) AS d
 LIMIT ?
 
+-- name: adopted_reread
+UPDATE {delivery} AS d SET {reread} FROM {source} AS t WHERE {link} AND d.id IN ({list}) AND {awaits}
+
 -- name: adopted_show
 UPDATE {source} AS t SET {assignments}
 FROM {delivery} AS d WHERE {link} AND d.id IN ({list}) AND {live_by_key} AND {same}
@@ -223,6 +232,7 @@ SELECT /* report */ CAST({status} AS text) FROM {source} AS t WHERE NOT ({known}
 SELECT {kept_key} FROM (SELECT * FROM {source} AS t WHERE {open} AND {visible} OFFSET 0) AS t
 WHERE (SELECT 1 FROM waybill_subscription_mark AS mark
        WHERE mark.event_table = ? AND mark.event_id = {kept_key}) IS NULL
+  AND (SELECT 1 FROM {delivery} AS d WHERE {link} AND {scheduled}) IS NULL
 ORDER BY 1 LIMIT ?
 
 -- name: adopted_unshown

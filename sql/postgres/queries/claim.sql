@@ -18,26 +18,27 @@ WHERE {is_waiting} AND publish_status + 0 = 3 AND next_retry_time <= $now AND re
 ORDER BY {order} LIMIT ?
 
 -- name: unsettled
-SELECT aggregate_id, id, {holds} FROM biz_outbox_event
+SELECT aggregate_id, id, {hold}, {order_time} FROM biz_outbox_event
 WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id IN ({list}) AND id + 0 <= ? AND (? = 1 OR NOT {dead})
 LIMIT ?
 
 -- name: first_unsettled
 -- The index has all statuses in one order, so one part does.
-SELECT id FROM biz_outbox_event
+SELECT id, {hold} FROM biz_outbox_event
 WHERE {is_unsettled} AND aggregate_type = ? AND aggregate_id = ? AND aggregate_id COLLATE "C" = ? AND id + 0 <= ?
   AND (? = 1 OR NOT {dead}) AND {holds}
 ORDER BY id + 0 LIMIT ?
 
 -- name: unsettled_rows
-SELECT id FROM biz_outbox_event
+SELECT id, {hold} FROM biz_outbox_event
 WHERE id IN ({list}) AND publish_status IN (0, 1, 3) AND deleted + 0 = 0 AND (? = 1 OR NOT {dead}) AND {holds}
 
 -- name: holding_by_state
 -- $3 means nothing here, but a statement must use each of its parameters.
-(SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event WHERE {is_new} ORDER BY id + 0 LIMIT $1)
+(SELECT id, aggregate_type, aggregate_id, NULL::integer, create_time FROM biz_outbox_event WHERE {is_new}
+ ORDER BY id + 0 LIMIT $1)
 UNION ALL
-(SELECT id, aggregate_type, aggregate_id, CASE WHEN ($2 = 1 OR NOT {dead}) AND {holds} THEN 1 ELSE 2 END FROM (
+(SELECT id, aggregate_type, aggregate_id, CASE WHEN $2 = 1 OR NOT {dead} THEN {hold} ELSE 0 END, {order_time} FROM (
     SELECT * FROM biz_outbox_event WHERE {is_leased}
     UNION ALL
     SELECT * FROM biz_outbox_event WHERE {is_waiting} AND publish_status + 0 = 0 AND next_retry_time <= {horizon}
@@ -106,12 +107,14 @@ SELECT taken.*, yes, due FROM plain LEFT JOIN taken ON true
 SELECT {columns} FROM biz_outbox_event WHERE {is_leased} AND locked_by = ? AND last_publish_time > ? ORDER BY id + 0
 
 -- name: floor_facts
--- $1 from this id, $2 whether it is a sweep. The first id that is new or leased, the first that waits ($1 stands for
--- any unless it is a sweep), the lowest (only in a sweep) and highest id, and the transactions that write to the table.
+-- $1 from this id, $2 whether it is a sweep. The first id that is new or leased, the first that waits, the lowest
+-- (only in a sweep) and highest id, and the transactions that write to the table. No index has the waiting events by
+-- id, so $1 stands for the first of them, unless a sweep finds them to be few.
 -- MIN and MAX would not do for the ends of an index: in a plan made for an empty table they read all of it.
 SELECT LEAST((SELECT id FROM biz_outbox_event WHERE {is_new} AND id + 0 >= $1 ORDER BY id + 0 LIMIT 1),
              (SELECT id FROM biz_outbox_event WHERE {is_leased} AND id + 0 >= $1 ORDER BY id + 0 LIMIT 1)),
-       CASE WHEN $2 = 1 THEN (SELECT MIN(id + 0) FROM biz_outbox_event WHERE {is_waiting})
+       CASE WHEN $2 = 1 THEN (SELECT CASE COUNT(*) WHEN 100 THEN $1 ELSE MIN(id) END
+                              FROM (SELECT id FROM biz_outbox_event WHERE {is_waiting} LIMIT 100) AS some_waiting)
             ELSE (SELECT $1 FROM biz_outbox_event WHERE {is_waiting} LIMIT 1) END,
        CASE WHEN $2 = 1 THEN (SELECT id FROM biz_outbox_event ORDER BY id LIMIT 1) END,
        (SELECT id FROM biz_outbox_event WHERE id >= $1 ORDER BY id DESC LIMIT 1),

@@ -70,6 +70,16 @@ WHERE {filter} AND NOT EXISTS (SELECT FROM {copy} AS c WHERE {copy_of}) ORDER BY
 -- name: copy_with_original
 SELECT c.waybill_id FROM {copy} AS c JOIN {original} AS t ON {original_of} WHERE c.waybill_id IN ({list}){locking}
 
+-- name: copy_differs
+-- Some types, such as json, can't be compared.
+CAST(c.{name} AS text) COLLATE "C" IS DISTINCT FROM CAST({value} AS text) COLLATE "C"
+
+-- name: copy_again
+UPDATE {copy} AS c SET {assignments} FROM {original} AS t WHERE c.waybill_id IN ({list}) AND {original_of}
+
+-- name: copy_cancel
+UPDATE {copy} SET waybill_status = 4 WHERE waybill_id IN ({list}) AND waybill_status + 0 = 0
+
 -- name: copy_remove_originals
 -- A newer copy with the same key is that of another row.
 DELETE FROM {original} AS t USING {copy} AS c WHERE c.waybill_id IN ({list}) AND {original_of}

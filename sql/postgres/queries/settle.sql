@@ -4,7 +4,8 @@
 UPDATE biz_outbox_event
 SET publish_status = {to:expire}, next_retry_time = CASE WHEN retry_count::bigint + 1 < max_retry_count
     THEN ?::timestamptz END, fail_reason = ?, retry_count = LEAST(retry_count, 2147483646) + 1, {lease_ended}
-WHERE id IN ({list}) AND version = ? AND COALESCE(locked_by, '') = ? AND {from:expire} AND lock_until <= $now
+WHERE id IN ({list}) AND version = ? AND COALESCE(locked_by, '') = ? AND {from:expire}
+  AND COALESCE(lock_until <= $now, true)
 
 -- name: settle_fail
 UPDATE biz_outbox_event
@@ -60,13 +61,16 @@ FROM biz_outbox_event WHERE id IN ({list}) FOR NO KEY UPDATE
 UPDATE biz_outbox_event SET lock_until = $now + ? * INTERVAL '1 microsecond', update_time = $now WHERE id IN ({list})
 
 -- name: expired
-SELECT id FROM biz_outbox_event WHERE {is_leased} AND id + 0 >= $open_floor AND lock_until <= $now
-ORDER BY lock_until, id LIMIT ?
+SELECT id FROM biz_outbox_event WHERE {is_leased} AND id + 0 >= $open_floor
+  AND COALESCE(lock_until <= $now, true)
+ORDER BY lock_until NULLS FIRST, id LIMIT ?
 
 -- name: expired_rows
-SELECT id, version, COALESCE(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic
-FROM biz_outbox_event WHERE id IN ({list}) AND publish_status = 1 AND deleted + 0 = 0 AND lock_until <= $now
-ORDER BY lock_until, id
+SELECT id, version, COALESCE(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic,
+    lock_until, update_time, next_retry_time IS NOT NULL AND fail_reason IS NULL
+FROM biz_outbox_event WHERE id IN ({list}) AND publish_status = 1 AND deleted + 0 = 0
+  AND COALESCE(lock_until <= $now, true)
+ORDER BY lock_until NULLS FIRST, id
 
 -- name: waits
 -- The planner keeps one branch of the CASE. By the row value, the index finds a page among many rows of one time.

@@ -65,6 +65,7 @@ SELECT id FROM biz_outbox_event WHERE id {onwards} ? ORDER BY id {direction} LIM
 -- name: unmarked_ids
 SELECT id FROM biz_outbox_event WHERE id >= ? AND id <= ?
   AND (SELECT 1 FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id) IS NULL
+  AND ({scheduled} AND next_retry_time > ?) IS NOT TRUE
 ORDER BY id LIMIT ?
 
 -- name: pending_marks

@@ -1,12 +1,14 @@
 -- Retry, cancel, archive, purge and the ages of events. sql/mysql/queries describes the parameters.
 
 -- name: requeue_rows
-UPDATE biz_outbox_event SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = $now, update_time = $now
+UPDATE biz_outbox_event SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = $now, update_time = $now,
+    last_publish_time = COALESCE(last_publish_time, $now)
 WHERE id IN ({list}) AND {from:requeue} AND deleted + 0 = 0
 
 -- name: reschedule_rows
 UPDATE biz_outbox_event
-SET publish_status = {pending}, retry_count = 0, next_retry_time = $now, update_time = $now
+SET publish_status = {pending}, retry_count = 0, next_retry_time = $now, update_time = $now,
+    last_publish_time = COALESCE(last_publish_time, CASE WHEN NOT {scheduled} THEN CAST($now AS timestamptz) END)
 WHERE publish_status + 0 = ? AND id IN ({list}) AND deleted + 0 = 0
 
 -- name: set_due_rows

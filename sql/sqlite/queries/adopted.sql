@@ -50,6 +50,13 @@ SELECT reason, COUNT(*), MIN(shown_key) FROM (
     LIMIT ?) AS unfinished
 WHERE reason IS NOT NULL GROUP BY reason ORDER BY reason
 
+-- name: adopted_changed
+-- ? from this due time, ? to that one, ? limit. Scheduled events, each with the RowChange that {change} finds.
+SELECT id, row_change FROM (
+    SELECT d.id AS id, {change} AS row_change FROM {delivery} AS d
+    WHERE d.publish_status = 0 AND d.deleted = 0 AND d.next_retry_time BETWEEN ? AND ? AND {awaits}) AS waiting
+WHERE row_change > 0 LIMIT ?
+
 -- name: adopted_done
 -- ?1 before, ?2 limit. Delivered, and their rows say so. Also under a clock that was ahead.
 SELECT id FROM {delivery} INDEXED BY {done_index}
@@ -143,6 +150,11 @@ ORDER BY {order} LIMIT ?4
 SELECT d.id FROM {source} AS t{by_status} CROSS JOIN {delivery} AS d ON {link}
 WHERE {live} AND {visible} AND d.publish_status <> 1 AND NOT ({current}){up_to} LIMIT ?
 
+-- name: adopted_reread
+-- ?1 ids as JSON. Scheduled events say what their rows say now.
+UPDATE {delivery} AS d SET {reread} FROM {source} AS t
+WHERE {link} AND d.id IN (SELECT value FROM json_each(?1)) AND {awaits}
+
 -- name: adopted_show
 -- ?1 ids as JSON. The table's rows say what became of their events, unless they were finished by hand or replaced.
 UPDATE {source} AS t SET {assignments}
@@ -180,10 +192,12 @@ SELECT {status} FROM {source} AS t WHERE NOT ({known}) LIMIT 1
 
 -- name: adopted_unmarked
 -- ? event table, ? limit. Unfinished rows that were not offered to the subscriptions, where the key is the id.
+-- Scheduled ones are found by their times.
 SELECT {kept_key} FROM {source} AS t{by_status}
 WHERE {open} AND {visible} AND {has_key}
   AND (SELECT 1 FROM waybill_subscription_mark AS mark
        WHERE mark.event_table = ? AND mark.event_id = {kept_key}) IS NULL
+  AND (SELECT 1 FROM {delivery} AS d WHERE {link} AND {scheduled}) IS NULL
 ORDER BY 1 LIMIT ?
 
 -- name: adopted_unshown

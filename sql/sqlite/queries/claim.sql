@@ -30,25 +30,40 @@ WHERE aggregate_type = (SELECT aggregate_type FROM biz_outbox_event WHERE id = ?
 ORDER BY id
 
 -- name: earlier_unsettled
--- ?1 now; ?6 whether dead events block. For each unsettled event of this aggregate with ?4 < id < ?5, whether it holds.
-SELECT {holds} FROM biz_outbox_event INDEXED BY idx_outbox_order
+-- ?1 now; ?6 whether dead events block. For each unsettled event of this aggregate with ?4 < id < ?5, its Hold.
+SELECT {hold} FROM biz_outbox_event INDEXED BY idx_outbox_order
 WHERE aggregate_type = ?2 AND aggregate_id = ?3 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
   AND id > ?4 AND id < ?5 AND (?6 OR NOT {dead})
 
+-- name: unsettled
+-- ?1 now; ?2, ?3 an aggregate, which plain SQL may have named by BLOBs; ?4 whether dead events block; ?5 limit.
+SELECT aggregate_id, id, {hold}, {order_time} FROM biz_outbox_event INDEXED BY idx_outbox_order
+WHERE aggregate_type IN (?2, CAST(?2 AS BLOB)) AND aggregate_id IN (?3, CAST(?3 AS BLOB))
+  AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0 AND (?4 OR NOT {dead})
+LIMIT ?5
+
+-- name: unsettled_rows
+-- ?1 now; ?2 ids as JSON; ?3 whether dead events block. Those that still hold their aggregates.
+SELECT id FROM biz_outbox_event NOT INDEXED
+WHERE id IN (SELECT value FROM json_each(?2)) AND publish_status IN (0, 1, 3) AND deleted = 0 AND (?3 OR NOT {dead})
+  AND {holds}
+
 -- name: holding_by_state
 -- See holding_events.hpp. ?1 now; ?2 limit of new events; ?3 whether dead events block; ?4 limit of the others. The
--- last column is 0 for a new event, 1 for another that holds, and 2 for one that does not.
-SELECT * FROM (SELECT id, aggregate_type, aggregate_id, 0 FROM biz_outbox_event INDEXED BY idx_outbox_new
+-- fourth column is an event's Hold, or NULL for a new one.
+SELECT * FROM (SELECT id, aggregate_type, aggregate_id, NULL, create_time
+               FROM biz_outbox_event INDEXED BY idx_outbox_new
                WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL ORDER BY id LIMIT ?2)
 UNION ALL
 SELECT * FROM (
-    SELECT id, aggregate_type, aggregate_id, 2 - {holds} FROM biz_outbox_event INDEXED BY idx_outbox_new
+    SELECT id, aggregate_type, aggregate_id, {hold}, {order_time} FROM biz_outbox_event INDEXED BY idx_outbox_new
     WHERE publish_status = 0 AND deleted = 0 AND next_retry_time <= {horizon}
     UNION ALL
-    SELECT id, aggregate_type, aggregate_id, 1 FROM biz_outbox_event INDEXED BY idx_outbox_lease
+    SELECT id, aggregate_type, aggregate_id, 1, create_time FROM biz_outbox_event INDEXED BY idx_outbox_lease
     WHERE publish_status = 1 AND deleted = 0
     UNION ALL
-    SELECT id, aggregate_type, aggregate_id, 2 - (?3 OR NOT {dead}) FROM biz_outbox_event INDEXED BY idx_outbox_failed
+    SELECT id, aggregate_type, aggregate_id, iif(?3 OR NOT {dead}, {hold}, 0), create_time
+    FROM biz_outbox_event INDEXED BY idx_outbox_failed
     WHERE publish_status = 3 AND deleted = 0
     LIMIT ?4)
 
@@ -93,9 +108,20 @@ DROP INDEX IF EXISTS idx_outbox_held
 
 -- name: earlier_held
 -- As earlier_unsettled, without new events.
-SELECT {holds} FROM biz_outbox_event INDEXED BY idx_outbox_held
+SELECT {hold} FROM biz_outbox_event INDEXED BY idx_outbox_held
 WHERE aggregate_type = ?2 AND aggregate_id = ?3 AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
   AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND id > ?4 AND id < ?5 AND (?6 OR NOT {dead})
+
+-- name: held_and_new
+-- As unsettled, with the ids of the aggregate's new events in ?6.
+SELECT aggregate_id, id, {hold}, {order_time} FROM biz_outbox_event INDEXED BY idx_outbox_held
+WHERE aggregate_type IN (?2, CAST(?2 AS BLOB)) AND aggregate_id IN (?3, CAST(?3 AS BLOB))
+  AND publish_status <> 2 AND publish_status <> 4 AND deleted = 0
+  AND (publish_status <> 0 OR next_retry_time IS NOT NULL) AND (?4 OR NOT {dead})
+UNION ALL
+SELECT aggregate_id, id, 1, create_time FROM biz_outbox_event NOT INDEXED
+WHERE id IN (SELECT value FROM json_each(?6)) AND publish_status = 0
+LIMIT ?5
 
 -- name: held_run
 -- As aggregate_run, without new events.

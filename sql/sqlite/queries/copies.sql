@@ -35,6 +35,18 @@ SELECT {status}, {copied_values} FROM (SELECT * FROM {original} AS t WHERE {filt
 LEFT JOIN {copy} AS c ON {copy_of}
 WHERE c.waybill_id IS NULL ORDER BY {copy_order}{limit}
 
+-- name: copy_differs
+c.{name} IS NOT {value}
+
+-- name: copy_again
+-- ?1 ids as JSON.
+UPDATE {copy} AS c SET {assignments} FROM {original} AS t
+WHERE c.waybill_id IN (SELECT value FROM json_each(?1)) AND {original_of}
+
+-- name: copy_cancel
+-- ?1 ids as JSON.
+UPDATE {copy} SET waybill_status = 4 WHERE waybill_id IN (SELECT value FROM json_each(?1)) AND waybill_status + 0 = 0
+
 -- name: copy_remove_originals
 -- ?1 ids as JSON. The rows that these copies were made of. A newer copy with the same key is that of another row.
 DELETE FROM {original} AS t WHERE ({copy_key}) IN (

@@ -1,11 +1,11 @@
 -- Settlements and leases: what becomes of a claimed event, and its failed attempts.
 
 -- name: settle_expire
--- As settle_fail, but only when the lease has run out.
+-- As settle_fail, but only when the lease has run out or there is none.
 UPDATE biz_outbox_event
 SET publish_status = {to:expire}, retry_count = retry_count + 1, fail_reason = ?6, update_time = ?4, locked_by = NULL,
     lock_until = NULL, next_retry_time = CASE WHEN retry_count + 1 < max_retry_count THEN ?5 END
-WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND {from:expire} AND lock_until <= ?4
+WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND {from:expire} AND coalesce(lock_until, ?4) <= ?4
 
 -- name: settle_fail
 -- ?1 id, ?2 version, ?3 owner, ?4 now, ?5 next time, ?6 reason.
@@ -61,9 +61,10 @@ WHERE id = ?1 AND version = ?2 AND locked_by = ?3 AND publish_status = {in_progr
 
 -- name: expired
 -- ?1 now, ?2 limit.
-SELECT id, version, coalesce(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic
+SELECT id, version, coalesce(locked_by, ''), event_type, retry_count, max_retry_count, publish_channel, topic,
+       lock_until, update_time, next_retry_time IS NOT NULL AND fail_reason IS NULL
 FROM biz_outbox_event INDEXED BY idx_outbox_lease
-WHERE publish_status = 1 AND deleted = 0 AND lock_until <= ?1
+WHERE publish_status = 1 AND deleted = 0 AND coalesce(lock_until, ?1) <= ?1
 ORDER BY lock_until, id LIMIT ?2
 
 -- name: waits

@@ -64,10 +64,11 @@ SELECT subscription, MIN(queued) FROM waybill_subscription_held GROUP BY subscri
 SELECT id FROM biz_outbox_event WHERE id {onwards} ? ORDER BY id {direction} LIMIT ?
 
 -- name: unmarked_ids
--- ? from this id, ? to that one, ? event table, ? limit.
+-- ? from this id, ? to that one, ? event table, ? now, ? limit.
 SELECT id FROM biz_outbox_event
 WHERE id >= ? AND id <= ?
   AND (SELECT 1 FROM waybill_subscription_mark WHERE event_table = ? AND event_id = id) IS NULL
+  AND ({scheduled} AND next_retry_time > ?) IS NOT TRUE
 ORDER BY id LIMIT ?
 
 -- name: pending_marks
@@ -89,12 +90,13 @@ WHERE aggregate_type = ? AND aggregate_id = ? AND publish_status <> 2 AND publis
 ORDER BY id DESC LIMIT ?
 
 -- name: pending_aggregates
--- ?1 up to this id, ?2 limit of each part. Events with a due time are indexed by it, so their ids are not bounded.
+-- ?1 up to this id, ?2 limit of each part, ?3 up to this due time. Events with a due time are indexed by it, so their
+-- ids are not bounded.
 SELECT * FROM (SELECT id, aggregate_id FROM biz_outbox_event INDEXED BY idx_outbox_new
                WHERE publish_status = 0 AND deleted = 0 AND next_retry_time IS NULL AND id <= ?1 LIMIT ?2)
 UNION ALL
 SELECT * FROM (SELECT id, aggregate_id FROM biz_outbox_event INDEXED BY idx_outbox_new
-               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time >= -9223372036854775807 LIMIT ?2)
+               WHERE publish_status = 0 AND deleted = 0 AND next_retry_time <= ?3 LIMIT ?2)
 
 -- name: marks_among
 -- ? event table, ids.

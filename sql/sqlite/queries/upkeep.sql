@@ -3,13 +3,15 @@
 -- name: requeue_rows
 -- ?1 ids as JSON, ?2 now.
 UPDATE biz_outbox_event NOT INDEXED
-SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = ?2, update_time = ?2
+SET publish_status = {to:requeue}, retry_count = 0, next_retry_time = ?2, update_time = ?2,
+    last_publish_time = coalesce(last_publish_time, ?2)
 WHERE id IN (SELECT value FROM json_each(?1)) AND {from:requeue} AND deleted = 0
 
 -- name: reschedule_rows
 -- ?1 ids as JSON, ?2 now. reschedule() of lifecycle.hpp.
 UPDATE biz_outbox_event NOT INDEXED
-SET publish_status = {pending}, retry_count = 0, next_retry_time = ?2, update_time = ?2
+SET publish_status = {pending}, retry_count = 0, next_retry_time = ?2, update_time = ?2,
+    last_publish_time = coalesce(last_publish_time, iif({scheduled}, NULL, ?2))
 WHERE id IN (SELECT value FROM json_each(?1)) AND publish_status <> {in_progress} AND deleted = 0
 
 -- name: set_due_rows

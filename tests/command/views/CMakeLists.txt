@@ -37,16 +37,18 @@ foreach(kind_and_switch IN ITEMS "sqlite;SQLITE" "mariadb;MYSQL" "postgres;POSTG
       TIMEOUT 900 ENVIRONMENT "WAYBILL_COMMAND=$<TARGET_FILE:waybill_command>")
   endif()
 endforeach()
-# What a relay pays for each event of a backlog.
+# What a relay pays for each event of a backlog, and in what order it sends scheduled ones.
 foreach(kind IN ITEMS sqlite mariadb mysql9 postgres)
   if(TEST views.cost.${kind})
     add_test(NAME views.backlog.${kind}
       COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/backlog_test.py $<TARGET_FILE:waybill_command> ${kind})
-    set_tests_properties(views.backlog.${kind} PROPERTIES TIMEOUT 900)
+    add_test(NAME views.scheduled.${kind}
+      COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/scheduled_test.py $<TARGET_FILE:waybill_command> ${kind})
+    set_tests_properties(views.backlog.${kind} views.scheduled.${kind} PROPERTIES TIMEOUT 900)
   endif()
 endforeach()
 if(WAYBILL_WITH_MYSQL)
-  set_tests_properties(views.backlog.mysql9 PROPERTIES LABELS mysql9)
+  set_tests_properties(views.backlog.mysql9 views.scheduled.mysql9 PROPERTIES LABELS mysql9)
   add_test(NAME views.backlog.one_aggregate.mariadb COMMAND /usr/bin/python3 -B
     ${CMAKE_CURRENT_SOURCE_DIR}/backlog_test.py $<TARGET_FILE:waybill_command> mariadb -k one_aggregate)
   set_tests_properties(views.backlog.one_aggregate.mariadb PROPERTIES TIMEOUT 300)
@@ -54,4 +56,5 @@ if(WAYBILL_WITH_MYSQL)
 endif()
 if(WAYBILL_WITH_SQLITE)
   waybill_quick(views.backlog.sqlite)
+  waybill_quick(views.scheduled.sqlite)
 endif()

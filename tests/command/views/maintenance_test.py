@@ -311,7 +311,7 @@ class Maintenance(unittest.TestCase):
             eventually(lambda: self.count("waybill_subscription_queue") == 1, "the first delivery")
             self.assert_calms_down(relay, rows=12_000, pages=250)
             self.add(1, first=7001)  # Another program has finished it.
-            self.sql(f"UPDATE {EVENTS} SET event_no = 'takes a used id' WHERE id = 9000")
+            self.sql(f"UPDATE {EVENTS} SET event_no = 'takes a used id', next_retry_time = NULL WHERE id = 9000")
             eventually(lambda: self.count("waybill_subscription_queue") == 3, "the late events")
 
     def test_the_cost_of_adding_a_first_subscription_is_linear_in_the_backlog(self):

@@ -27,6 +27,7 @@ waybill_adopted_test(adopted
   delivery_test.cpp
   identity_test.cpp
   migration_test.cpp
+  scheduled_test.cpp
   shapes_test.cpp
   startup_test.cpp
   subscription_test.cpp

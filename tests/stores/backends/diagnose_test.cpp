@@ -133,7 +133,7 @@ TEST_CASE("doctor: leases that nobody takes back") {
   file.clock->advance(31s);
   check_bad(*store, "leases", Level::warning, "1 leases");
   file.other_program().exec("UPDATE biz_outbox_event SET lock_until = NULL");
-  check_bad(*store, "leases", Level::error, "without a lease");
+  check_bad(*store, "leases", Level::warning, "without a lease");
 }
 
 TEST_CASE("doctor: a clock that stepped back") {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/internal/aggregate_order.hpp"
 #include "core/internal/write_once_table.hpp"
 #include "waybill/lifecycle.hpp"
 #include "waybill/routing.hpp"
@@ -150,17 +151,18 @@ void OrderedWorld::check_claimed(Relay& relay, const ClaimRequest& request, cons
 }
 
 bool OrderedWorld::blocked(const Event& event, const std::set<std::int64_t>& taken_with_it) const {
+  std::vector<OrderKey> open;
   for (const std::int64_t id : members_.at(key_of(event))) {
     const Event& other = events_.at(id);
-    if (id >= event.id) {
-      if (event.publish_status != Status::pending || !event.next_retry_time) return false;
-      if (other.publish_status == Status::in_progress) return true;
-      continue;
-    }
-    if (is_final(other.publish_status) || taken_with_it.count(id) != 0 || !holds_aggregate(other, now())) continue;
-    if (options_.dead_head == DeadHead::skip && is_dead(other)) continue;
-    return true;
+    if (id > event.id && event.publish_status == Status::pending && event.next_retry_time &&
+        other.publish_status == Status::in_progress)
+      return true;
+    if (is_final(other.publish_status) || !holds_aggregate(other, now())) continue;
+    if (options_.dead_head == DeadHead::block || !is_dead(other))
+      open.push_back(order_key_of(other, options_.dead_head));
   }
+  for (const std::int64_t id : ids_in_order(open))
+    if (id >= event.id || !taken_with_it.contains(id)) return id != event.id;
   return false;
 }
 

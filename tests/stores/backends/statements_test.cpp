@@ -54,11 +54,29 @@ void claim_beside_many_scheduled() {
   REQUIRE(store->claim(ordered_request(1)).events.size() == 1);
 }
 
+void claim_overdue_scheduled_events() {
+  for (const bool has_order_index : {false, true}) {
+    StoreFile file;
+    file.options.full_indexes = has_order_index;
+    const auto store = file.create();
+    append_many(*store, "O", has_order_index ? 300 : 2);
+    file.other_program().exec(
+        "UPDATE biz_outbox_event SET aggregate_id = 'one', next_retry_time = create_time - id, create_time = "
+        "create_time - 60000000");
+    const ClaimRestriction restriction;
+    ClaimRequest request = ordered_request(1);
+    if (!has_order_index) request.restriction = &restriction;
+    for (int round = 0; round < 2; ++round)
+      (void)settle(*store, settlement_of(store->claim(request).events.at(0), Command::succeed));
+  }
+}
+
 /// Pieces of other statements.
 bool is_fragment(const Named& query) {
   return query.name == "filter" || query.name == "unowed" || query.name == "unqueued" ||
          query.name.starts_with("copy_n") || query.name == "create_copy_trigger" || query.name == "in_partitions" ||
-         query.name == "drop_stage";
+         query.name == "drop_stage" || query.name == "adopted_change" || query.name == "copy_change" ||
+         query.name == "copy_differs";
 }
 
 void fill_a_buffer() {
@@ -245,6 +263,7 @@ std::set<std::string> texts_of_a_tour() {
   mend_a_unit();
   put_off_the_order_index();
   claim_beside_many_scheduled();
+  claim_overdue_scheduled_events();
   fan_out_and_purge_a_backlog();
   (void)fail_often(10);
   consume(file);

@@ -33,6 +33,7 @@ waybill_test_program(contract LIBS waybill::backends waybill_manual_store nlohma
   rollup_test.cpp
   rounds_test.cpp
   scan_test.cpp
+  scheduled_order_test.cpp
   scheduled_test.cpp
   settle_test.cpp
   shares_test.cpp

@@ -2,6 +2,7 @@
 
 #include "contract/subscription_fixture.hpp"
 #include "waybill/forwarding_repository.hpp"
+#include "waybill/health.hpp"
 
 namespace waybill::test {
 namespace {
@@ -154,6 +155,21 @@ TEST_CASE_METHOD(AgedRoute, "a local time east or west of UTC makes no fresh eve
   append_created("stale", now() - 16h);
   CHECK(run_route() == 1);
   CHECK(uplink().taken == Numbers{"west", "east"});
+}
+
+TEST_CASE_METHOD(AgedRoute, "a scheduled event's age counts from its due time, also after a failed attempt",
+                 "[scheduled]") {
+  append_many("reminder", 1, 1, now() + 48h);
+  uplink().answer = [](const Event&) { return Outcome::retry("HTTP 500"); };
+  CHECK(run_route() == 0);
+  wait(48h);
+  const Timestamp due = now();
+  CHECK(run_route() == 0);
+  REQUIRE(get("reminder1").retry_count == 1);
+  CHECK(count_store(*store).backlog.oldest == due);
+  wait(25min);
+  CHECK(run_route() == 0);
+  CHECK(uplink().offered.size() == 2);
 }
 
 }  // namespace waybill::test

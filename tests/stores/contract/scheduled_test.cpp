@@ -78,27 +78,19 @@ TEST_CASE_METHOD(Scheduling, "stats() counts the scheduled events among those th
   CHECK(store->stats(request).scheduled == 0);
 }
 
-TEST_CASE_METHOD(Scheduling, "a scheduled delivery is no backlog before fan-out, in the queue or while it is held",
+TEST_CASE_METHOD(Scheduling, "a subscription has no delivery of a scheduled event until that is due",
                  "[scheduled][built-in]") {
-  Subscriptions subscriptions{*store};
-  REQUIRE(subscriptions.add(subscription_named("audit")));
+  REQUIRE(Subscriptions{*store}.add(subscription_named("audit")));
   append_many("reminder", 1, 3, now() + 2h);
-  CHECK(owed_to_subscription() == Owed{0, 3});
+  CHECK(owed_to_subscription() == Owed{0, 0});
   CHECK_FALSE(has_problems());
 
   Subscribers subscribers;
-  const auto relay = subscribers.relay(*store);
-  REQUIRE(subscriptions.change("audit", [&](Subscription& one) { one.paused = Subscription::Pause{}; }));
-  (void)subscribers.drain(*relay);
-  CHECK(owed_to_subscription() == Owed{0, 3});
-
-  REQUIRE(subscriptions.change("audit", [](Subscription& one) { one.paused.reset(); }));
   subscribers["audit"].answer = [](const Event&) { return Outcome::retry("refused"); };
   append_many("new", 1, 1);
-  subscribers.stopwatch += 2min;
-  (void)subscribers.drain(*relay);
-  CHECK(owed_to_subscription() == Owed{1, 3});
-  CHECK(totals_of(count_store(*store)).scheduled == 6);
+  (void)subscribers.drain(*subscribers.relay(*store));
+  CHECK(owed_to_subscription() == Owed{1, 0});
+  CHECK(totals_of(count_store(*store)).scheduled == 3);
 
   clock().advance(2h);
   CHECK(owed_to_subscription() == Owed{4, 0});

@@ -98,6 +98,13 @@ class SubscriptionHistory {
     }
   }
 
+  /// Returns when the event is written, or if it is scheduled, when it is due. Then comes its place.
+  std::pair<std::optional<Timestamp>, std::size_t> turn_of(std::size_t at) const {
+    const NewEvent& event = events_[at];
+    const bool is_scheduled = event.next_retry_time > event.create_time.value() + kShortestSchedule;
+    return {is_scheduled ? event.next_retry_time : event.create_time, at};
+  }
+
   void subscribe() {
     if (accounts_.size() == 5) return;
     const std::string name = "s" + std::to_string(++lives_);
@@ -105,8 +112,9 @@ class SubscriptionHistory {
     Subscription subscription = subscription_named(name, {account.topic});
     subscription.order = account.ordered ? Ordering::aggregate : Ordering::none;
     const bool from_oldest = chance_.permille(400);
-    for (std::size_t at = 0; from_oldest && at < events_.size(); ++at)
-      if (glob_match(account.topic, events_[at].topic.value_or("")) && store_->find(events_[at].event_no))
+    for (std::size_t at = 0; at < events_.size(); ++at)
+      if ((from_oldest || turn_of(at).first > database_->clock().now()) &&
+          glob_match(account.topic, events_[at].topic.value_or("")) && store_->find(events_[at].event_no))
         account.owed.push_back(at);
     REQUIRE(subscriptions_.add(subscription,
                                {from_oldest ? SubscriptionStart::From::oldest : SubscriptionStart::From::now}));
@@ -155,11 +163,10 @@ class SubscriptionHistory {
     REQUIRE(events_[*place].next_retry_time <= database_->clock().now());
     const auto is_overtaken = [&](std::size_t at) {
       const NewEvent& earlier = events_[at];
-      const Timestamp claimed = delivering_->deliveries.front().second;
       return same_aggregate(earlier, event) && !account.arrived.contains(earlier.event_no) &&
-             earlier.next_retry_time <= std::max(*earlier.create_time + kShortestSchedule, claimed);
+             turn_of(at) < turn_of(*place);
     };
-    REQUIRE_FALSE((account.ordered && std::any_of(account.owed.begin(), place, is_overtaken)));
+    REQUIRE_FALSE((account.ordered && std::ranges::any_of(account.owed, is_overtaken)));
     if (account.mood == Mood::down) return Outcome::unavailable("down");
     if (account.mood == Mood::refusing && chance_.permille(500)) return Outcome::rejected("400");
     if (account.mood == Mood::flaky && chance_.permille(500)) return Outcome::retry("500");

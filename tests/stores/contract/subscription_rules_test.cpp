@@ -186,6 +186,7 @@ TEST_CASE_METHOD(Subscribed, "max_age of a scheduled event's delivery counts fro
   append_delayed("reminder", "a", delay);
   drain();
   wait(delay + 2h);
+  subscriptions().update();
   CHECK(subscriptions().expire() == 0);
   wait(1s);
   CHECK(subscriptions().expire() == 1);

@@ -229,7 +229,7 @@ TEST_CASE_METHOD(Subscribed, "subscriptions wait for a scheduled event, and neve
   }
   drain();
   CHECK(subscribers["one"].offered.empty());
-  CHECK(delivery("later", "one").next_try == now() + 1h);
+  CHECK(subscriptions().deliveries_of(get("later")).empty());
   REQUIRE(cancel_event("never") == 1);
   wait(1h);
   drain();

@@ -75,6 +75,7 @@ class FullTable : public SeedTable {
       sql = replaced(sql, part, std::string("publish_status IN (") + (part[6] == 'c' ? "0, 3)" : "1)"));
     sql = replaced(replaced(sql, "{to:claim}", "1"), "{to:succeed}", "2");
     sql = replaced(sql, "{dead}", "(publish_status = 3 AND next_retry_time IS NULL)");
+    sql = replaced(replaced(sql, "{hold}", "{holds}"), "{order_time}", "create_time");
     sql = replaced(sql, "{holds}", "(next_retry_time IS NULL OR next_retry_time <= ?)");
     sql = replaced(sql, "version = ?", "version = 1");
     sql = replaced(replaced(sql, "LIMIT ?", "LIMIT 100"), "id > ?", "id > 0");

@@ -257,9 +257,10 @@ TEST_CASE_METHOD(Tour, "every SQL text of the build is sent to the server") {
                                                "count_in_one_pass",  "sample_waiting", "forget_locks"};
     if (elsewhere.contains(query.name)) continue;
     INFO(query.name << ": no method sends it, or this tour lacks that method");
-    const bool is_fragment = query.name.starts_with("unqueued") || query.name == "queue_front" ||
-                             query.name == "pending_marks_before" || query.name == "unowed" ||
-                             query.name == "in_partitions" || query.name.starts_with("copy_n");
+    const bool is_fragment =
+        query.name.starts_with("unqueued") || query.name == "queue_front" || query.name == "pending_marks_before" ||
+        query.name == "unowed" || query.name == "in_partitions" || query.name.starts_with("copy_n") ||
+        query.name == "adopted_change" || query.name == "copy_change" || query.name == "copy_differs";
     CHECK(was_run(texts, query.name, query.text, !is_fragment));
   }
 }

@@ -22,6 +22,7 @@ NAMES = {
     "unowed": "", "onwards": ">=", "tries": "= ?", "in_progress": "1",
     "dead": "(publish_status = 3 AND (retry_count >= max_retry_count OR next_retry_time IS NULL))",
     "scheduled": "(publish_status = 0 AND topic = 'b')", "holds": "(NOT {scheduled})",
+    "hold": "CASE WHEN {holds} THEN 1 ELSE 0 END", "order_time": "create_time",
     "from:claim": "publish_status IN (0, 3)", "from:cancel": "publish_status IN (0, 3)",
     "from:requeue": "publish_status = 3", "to:claim": "1", "to:cancel": "4", "to:requeue": "0",
     **{f"from:{command}": "publish_status = 1" for command in SETTLES},
@@ -111,6 +112,10 @@ def ran_out(e, by=NOW):
     return e.lock_until is not None and e.lock_until <= by
 
 
+def is_free(e):
+    return e.lock_until is None or ran_out(e)
+
+
 def recent(e):
     return PAST <= e.create_time < LATER
 
@@ -121,7 +126,7 @@ def aggregate(e):
 
 def rows(keep, show=lambda e: e.id, of="event", by=None, limit=None):
     def model(w):
-        kept = sorted(filter(keep, getattr(w, of)), key=lambda row: getattr(row, by) if by else 0)
+        kept = sorted(filter(keep, getattr(w, of)), key=lambda row: getattr(row, by) or 0 if by else 0)
         return [show(row) for row in kept[:limit]]
     return model
 

@@ -1,8 +1,8 @@
 """What each statement must select or change, said in Python."""
 
 from tests.stores.sql.cases import (CANCELLED, DONE, FAILED, FAR, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, case,
-                                    change, claimable, counts, dead, due, groups, holds, is_in, least, new, ours,
-                                    ran_out, recent, retryable, rows, scheduled, timed, unsettled)
+                                    change, claimable, counts, dead, due, groups, holds, is_free, is_in, least, new,
+                                    ours, ran_out, recent, retryable, rows, scheduled, timed, unsettled)
 from tests.stores.sql.world import DAY, EARLY, FIVE_MINUTES_AGO, LATER, NOW, PAST, TODAY
 
 FRAMES = dict.fromkeys(["filter", "unowed", "unqueued", "unqueued_by_index"],
@@ -23,6 +23,8 @@ TESTED_ELSEWHERE = {
                     "tests/stores/adopted/shapes_test.cpp"),
     **dict.fromkeys(["copy_missed_rows", "copy_fill_column", "copy_any_pending", "create_copy_function"],
                     "tests/stores/adopted/migration_test.cpp"),
+    **dict.fromkeys(["adopted_change", "adopted_changed", "adopted_reread", "copy_change", "copy_again", "copy_cancel"],
+                    "tests/stores/adopted/scheduled_test.cpp"),
     "copy_lacks_replicated_rows": "tests/trials/guest",
     **dict.fromkeys(["salvage_trees", "add_definition"], "tests/stores/backends/salvage_test.cpp"),
     **dict.fromkeys(["computes_values", "redefine_root"], "tests/stores/backends/application_file_test.cpp"),
@@ -40,11 +42,10 @@ MAKES_NO_DIFFERENCE = {
     "list_by_aggregate_id": "without aggregate_type IN", "list_by_id": "without true",
     "list_retries": "bound of next_retry_time", "list_scheduled": "bound of next_retry_time",
     "has_byte_numbers": "bound of", "earlier_twin": "bound of", "note_gone": ("bound of", "without true"),
-    "pending_aggregates": "bound of next_retry_time",
     "count_scheduled": "without publish_status",
     "has_deleted": "without deleted IS NULL",  # Only a table that a tool has altered can hold a NULL there.
     "schema_parts": "without sql IS NOT NULL", "set_note": "without value <>",
-    "held_run": "without publish_status <> 0",
+    "held_run": "without publish_status <> 0", "held_and_new": "without publish_status <> 0",
     # Of the two comparisons of the id, one leads to the index, and one is for a user's column that ignores case.
     "first_unsettled": ("without aggregate_id", "without CONVERT(aggregate_id"),
     "unqueued": ("without EXISTS", "without first.subscription", "without queue.subscription = busy"),
@@ -100,7 +101,7 @@ change("settle_release", ours, [1, "me", NOW, FAR], [FAR, 1, "me"])
 change("settle_reject", ours, [1, "me", NOW, None, "why"], ["why", 1, "me"])
 change("settle_fail", ours, [1, "me", NOW, FAR, "why"], [FAR, "why", 1, "me"], **AGAIN)
 change("settle_fail_charged", ours, [1, "me", NOW, FAR, "why", 0, 40], [0, 40, FAR, "why", 1, "me"])
-change("settle_expire", lambda e: ours(e) and ran_out(e), [1, "me", NOW, FAR, "why"], [FAR, "why", 1, "me"], **AGAIN)
+change("settle_expire", lambda e: ours(e) and is_free(e), [1, "me", NOW, FAR, "why"], [FAR, "why", 1, "me"], **AGAIN)
 change("cancel_dead", dead, [NOW], [])
 case("settle_succeed_rows", rows(lambda e: e.id in SOME and ours(e)), sqlite=[SOME_JSON, 1, "me", NOW])
 case("held_rows", rows(lambda e: e.id in SOME and ours(e)), mysql=[1, "me"])
@@ -108,9 +109,9 @@ for name in ("outcome_rows", "lockable_rows", "present_rows"):
     case(name, rows(lambda e: e.id in SOME), mysql=[])
 case("extend", rows(lambda e: e.id == ONE and ours(e)), sqlite=[ONE, 1, "me", NOW, FAR])
 case("extend", rows(lambda e: e.id in SOME), mysql=[7])
-case("expired", rows(lambda e: is_in(e, HELD) and ran_out(e), by="lock_until", limit=LIMIT),
+case("expired", rows(lambda e: is_in(e, HELD) and is_free(e), by="lock_until", limit=LIMIT),
      sqlite=[NOW, LIMIT], mysql=[LIMIT])
-case("expired_rows", rows(lambda e: e.id in SOME and is_in(e, HELD) and ran_out(e), by="lock_until"), mysql=[])
+case("expired_rows", rows(lambda e: e.id in SOME and is_in(e, HELD) and is_free(e), by="lock_until"), mysql=[])
 case("count_expired", counts(lambda e: is_in(e, HELD) and ran_out(e, FIVE_MINUTES_AGO)),
      sqlite=[FIVE_MINUTES_AGO], mysql=[])
 case("count_leaseless", counts(lambda e: is_in(e, HELD) and e.lock_until is None), [])

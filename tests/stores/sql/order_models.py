@@ -1,7 +1,7 @@
 """What the statements of an ordered claim must find in an aggregate."""
 
-from tests.stores.sql.cases import (FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case, dead, due, holds, is_in,
-                                    new, rows, scheduled, timed, unsettled)
+from tests.stores.sql.cases import (FAILED, HELD, LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, dead, due,
+                                    holds, is_in, new, rows, scheduled, timed, unsettled)
 from tests.stores.sql.world import NOW
 
 
@@ -19,8 +19,12 @@ def due_front(w):
     return [e.id for e in front(w) if due(e)]
 
 
+def in_aggregate(e, dead_blocks):
+    return unsettled(e) and aggregate(e) == "aa" and (dead_blocks or not dead(e))
+
+
 def in_front(e, dead_blocks):
-    return unsettled(e) and aggregate(e) == "aa" and e.id <= 9 and (dead_blocks or not dead(e))
+    return in_aggregate(e, dead_blocks) and e.id <= 9
 
 
 def first_of_each_status(dead_blocks):
@@ -35,10 +39,10 @@ def earlier(dead_blocks, keep):
 
 def holding_by_state(dead_blocks, most_new, is_first=new):
     def model(w):
-        yield from rows(is_first, lambda e: (e.id, e.aggregate_type, e.aggregate_id, 0), limit=most_new)(w)
+        yield from rows(is_first, lambda e: (e.id, e.aggregate_type, e.aggregate_id, None), limit=most_new)(w)
         yield from rows(lambda e: unsettled(e) and not is_first(e) and (not scheduled(e) or due(e)),
                         lambda e: (e.id, e.aggregate_type, e.aggregate_id,
-                                   1 if holds(e) and (dead_blocks or not dead(e)) else 2))(w)
+                                   1 if holds(e) and (dead_blocks or not dead(e)) else 0))(w)
     return model
 
 
@@ -57,11 +61,16 @@ for blocks in 0, 1:
     case("earlier_held", earlier(blocks, lambda e: not new(e)), sqlite=[NOW, "a", "a", 3, 6, blocks])
     case("unsettled", rows(lambda e, blocks=blocks: in_front(e, blocks), lambda e: ("a", e.id, int(holds(e)))),
          mysql=["a", 9, blocks, 99], columns=3, names={"list": "'a'"})
+    for name, keep, ids in ("unsettled", unsettled, []), ("held_and_new", lambda e: not new(e), ["[]"]):
+        case(name, rows(lambda e, blocks=blocks, keep=keep: in_aggregate(e, blocks) and keep(e),
+                        lambda e: ("a", e.id, int(holds(e)))), sqlite=[NOW, "a", "a", blocks, 99, *ids], columns=3)
     case("first_unsettled", first_of_each_status(blocks),
          mysql=["a", "a", "a", 9, blocks, 2] + ["a", "a", "a", 9, 2] * 2)
     case("first_unsettled", rows(lambda e, blocks=blocks: in_front(e, blocks) and holds(e), limit=LIMIT),
          postgres=["a", "a", "a", 9, blocks, LIMIT], names={"floor": "4"})
     case("unsettled_rows",
          rows(lambda e, blocks=blocks: unsettled(e) and e.id in SOME and holds(e) and (blocks or not dead(e))),
-         mysql=[blocks])
+         sqlite=[NOW, SOME_JSON, blocks], mysql=[blocks])
+case("held_and_new", rows(lambda e: e.id in SOME and e.publish_status == PENDING, lambda e: (e.aggregate_id, e.id)),
+     sqlite=[NOW, "none", "none", 1, 99, SOME_JSON], columns=2)
 case("held_run", run_behind(timed), sqlite=[NOW, ONE, 3, 9], columns=2)

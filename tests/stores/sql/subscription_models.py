@@ -1,8 +1,8 @@
 """What the statements of subscriptions must select or change."""
 
-from tests.stores.sql.cases import (LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, is_in, new, rows, scheduled,
-                                    unsettled)
-from tests.stores.sql.world import NEVER
+from tests.stores.sql.cases import (LIMIT, ONE, PENDING, SOME, SOME_JSON, aggregate, case, due, holds, is_in, new, rows,
+                                    scheduled, unsettled)
+from tests.stores.sql.world import NEVER, NOW
 
 
 def event_id(row):
@@ -44,8 +44,13 @@ def with_marks(keep, direction=1):
     return model
 
 
+def waiting(w):
+    return {e.id for e in w.event if not holds(e)}
+
+
 def unmarked_rows(w):
-    return [t.id for t in w.archive if t.version == 1 and not t.deleted and t.id != 7 and not marked(w, t)]
+    return [t.id for t in w.archive
+            if t.version == 1 and not t.deleted and t.id != 7 and not marked(w, t) and t.id not in waiting(w)]
 
 
 # The subscriptions of table "a" become those of the outbox. The state of the third one can't be read.
@@ -92,7 +97,8 @@ case("subscription_set_states", rows(lambda one: one.id in SOME, lambda one: (on
      mysql=[], shows="id, state", columns=2)
 
 case("event_ids", rows(lambda e: e.id >= ONE, limit=LIMIT), [ONE, LIMIT])
-case("unmarked_ids", lambda w: [e.id for e in w.event if 3 <= e.id <= 9 and not marked(w, e)], [3, 9, "a", 99])
+case("unmarked_ids", lambda w: [e.id for e in w.event if 3 <= e.id <= 9 and not marked(w, e) and (holds(e) or due(e))],
+     [3, 9, "a", NOW, 99])
 OF_EVENT = {"event_table": "'a'", "event_id": "biz_outbox_event.id", "changed_queue": "0",
             "event_deleted": "biz_outbox_event.deleted"}
 case("unowed", unowed, [], names=OF_EVENT)
@@ -107,7 +113,8 @@ for dialect, is_read in (("sqlite", unsettled), ("mysql", lambda e: is_in(e, PEN
     case("pending_marks_before", with_marks(lambda e, read=is_read: read(e) and aggregate(e) == "aa" and e.id <= 9, -1),
          **{dialect: ["a", "a", "a", 9, LIMIT]}, columns=2)
 case("pending_aggregates", lambda w: [*rows(lambda e: new(e) and e.id <= 9, limit=LIMIT)(w),
-                                      *rows(scheduled, by="next_retry_time", limit=LIMIT)(w)], sqlite=[9, LIMIT])
+                                      *rows(lambda e: scheduled(e) and due(e), by="next_retry_time", limit=LIMIT)(w)],
+     sqlite=[9, LIMIT, NOW])
 case("adopted_unmarked", unmarked_rows, ["a", 99])
 case("count_lost", lambda w: [(one, lost) for one in own_table(w) if (lost := len(dropped(w, [one])))],
      sqlite=[SOME_JSON], shows="id, iif(id = 3, 0, json_extract(state, '$.lost'))", columns=2,

@@ -1,6 +1,7 @@
 #pragma once
 // The auditor's own books: what every accepted event must look like, as far as answers and deliveries tell.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -39,8 +40,7 @@ struct Account {
   std::optional<Timestamp> failed_in_claim{};
   /// The last such claim in which a follower was then delivered.
   std::optional<Timestamp> passed_in_claim{};
-  std::int64_t passed_by{
-      0};  ///< The last event of its aggregate that was taken while this one was scheduled for later.
+  std::int64_t passed_by{0};  ///< The last event of its aggregate that was taken while this one was scheduled.
 
   // The rest is for write-once, where the row does not tell who has an event or whether it was delivered.
   bool acknowledged{false};   ///< Its destination has told a relay that it is delivered.
@@ -109,6 +109,24 @@ class Accounts {
     }
     return nullptr;
   }
+  /// Returns whether `first` goes before `second`, of one aggregate, if just the events that `is_open` are left.
+  template <class Predicate>
+  [[nodiscard]] bool goes_before(const Account& first, const Account& second, const Predicate& is_open) const {
+    const auto time_of = [](const Account& one) { return std::pair(*one.due, one.id); };
+    if (first.scheduled() == second.scheduled())
+      return first.scheduled() ? time_of(first) < time_of(second) : first.id < second.id;
+    const Account& timed = first.scheduled() ? first : second;
+    const Account& other = first.scheduled() ? second : first;
+    // The other one goes first if it, or one behind it, is older than the due time or must go first for its id.
+    const Index& mates = beside(timed);
+    const bool other_goes_first = std::any_of(mates.lower_bound(other.id), mates.end(), [&](const auto& entry) {
+      const Account& one = *entry.second;
+      if (&one != &first && &one != &second && !is_open(one)) return false;
+      return one.scheduled() ? time_of(one) <= time_of(timed)
+                             : one.created < *timed.due && !(passes_bad_events && one.failures > 0 && one.claims >= 16);
+    });
+    return other_goes_first != first.scheduled();
+  }
   /// Returns the events of its aggregate that others may still have to wait for.
   [[nodiscard]] const Index& beside(const Account& account) const { return aggregates_.at(account.given.aggregate_id); }
   /// By id.
@@ -122,6 +140,8 @@ class Accounts {
     account.status = status;
     unsettled_.erase(account.id);
   }
+
+  bool passes_bad_events{false};  ///< A scheduled event does not wait for a later one that keeps failing.
 
  private:
   std::map<std::int64_t, Account> by_id_;

@@ -135,7 +135,7 @@ class Auditor {
 
   [[nodiscard]] bool is_blocked(const Account& account, const std::set<std::int64_t>& taken, Timestamp now) const;
   [[nodiscard]] bool is_overtaken(const Account& account) const;
-  void note_passed(const Account& account, Timestamp now);
+  void note_passed(const Account& account, const std::set<std::int64_t>& taken);
   void check_claimed(const ClaimRequest& request, const Event& event, Timestamp now);
   void check_shares(const ClaimRequest& request, const std::set<std::int64_t>& taken, Timestamp now) const;
   void check_nothing_missed(const ClaimRequest& request, const ClaimResult& result, Timestamp now) const;

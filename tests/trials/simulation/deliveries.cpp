@@ -22,6 +22,31 @@ bool are_clocks_too_far_apart(const World& world) {
   return ahead - behind >= world.scenario.lease * 2 / 3;
 }
 
+bool is_scheduled(const Owed& one) { return one.scheduled_for && one.requests == 0; }
+auto time_of(const Owed& one) { return std::pair(one.scheduled_for, one.id); }
+
+/// Returns whether an event with a higher id may go before this scheduled one.
+bool may_pass(const Owed& later, const Owed& scheduled) {
+  if (later.scheduled_for) return time_of(later) < time_of(scheduled);
+  return later.created < scheduled.scheduled_for ||
+         std::any_of(later.line->events.upper_bound(later.id), later.line->events.end(), [&](const auto& entry) {
+           const Owed& one = *entry.second;
+           return one.scheduled_for ? time_of(one) < time_of(scheduled) : one.created < scheduled.scheduled_for;
+         });
+}
+
+Owed& first_of(const Line& line) {
+  Owed* first = line.events.begin()->second;
+  if (!is_scheduled(*first)) return *first;
+  Owed* plain = nullptr;
+  for (const auto& [id, one] : line.events) {
+    if (is_scheduled(*one) && time_of(*one) < time_of(*first)) first = one;
+    if (!is_scheduled(*one) && plain == nullptr) plain = one;
+  }
+  return plain != nullptr && (plain->id < first->id || plain->scheduled_for || may_pass(*plain, *first)) ? *plain
+                                                                                                         : *first;
+}
+
 }  // namespace
 
 void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now) {
@@ -38,6 +63,8 @@ void Deliveries::appended(const NewEvent& event, std::int64_t id, Timestamp now)
                                   .line = &lines_[{plan.is_subscription ? at : 0, event.aggregate_id}],
                                   .is_bad = plan.receiver.when_bad && scenario.is_bad(event),
                                   .is_cancelled_when_dead = event.event_type == kCancelledType,
+                                  .created = event.create_time.value_or(now),
+                                  .appended = now,
                                   .due = elapsed() + std::max<Duration>(0s, event.next_retry_time.value_or(now) - now)};
     one.not_before = one.due;
     await_turn(one, event.create_time.value_or(now), event.next_retry_time);
@@ -78,9 +105,7 @@ void Deliveries::join_due_ones() {
 }
 
 void Deliveries::join_line(Owed& one, Duration since) {
-  auto& events = one.line->events;
-  if (!events.empty() && events.begin()->first > one.id) set_ready(*events.begin()->second, std::nullopt);
-  events.emplace(one.id, &one);
+  one.line->events.emplace(one.id, &one);
   update_first(*one.line, since);
 }
 
@@ -99,6 +124,7 @@ void Deliveries::set_ready(Owed& one, std::optional<Duration> ready) {
 void Deliveries::leave_line(Owed& one) {
   one.line->under_way.erase(one.id);
   one.line->events.erase(one.id);
+  if (one.line->first == &one) one.line->first = nullptr;
   update_first(*one.line);
 }
 
@@ -106,7 +132,9 @@ void Deliveries::leave_line(Owed& one) {
 // a later one that has passed it, as one may while the first is delayed.
 void Deliveries::update_first(Line& line, Duration since) {
   if (line.events.empty()) return;
-  Owed& first = *line.events.begin()->second;
+  Owed& first = first_of(line);
+  if (Owed* const former = std::exchange(line.first, &first); former != nullptr && former != &first)
+    set_ready(*former, std::nullopt);
   if (!first.not_before || !line.under_way.empty())
     set_ready(first, std::nullopt);
   else if (!first.ready)
@@ -159,9 +187,14 @@ void Deliveries::arrived(Owed& one, const Event& event) {
   const Scenario& scenario = world_.scenario;
   if (!scenario.destinations[one.destination].is_subscription || scenario.ordering == Ordering::none) return;
   for (const auto& [id, earlier] : one.line->events) {
-    if (id >= one.id) return;
+    if (id >= one.id && (!one.scheduled_for || world_.clock->disturbances() != 0)) return;
     if (earlier->has_arrived || earlier->may_be_skipped) continue;
-    if (earlier->scheduled_for && event.last_publish_time.value() < *earlier->scheduled_for) continue;
+    if (id < one.id && earlier->scheduled_for &&
+        (event.last_publish_time.value() < *earlier->scheduled_for || may_pass(one, *earlier)))
+      continue;
+    // A scheduled event waits for all that were there before its time.
+    if (id > one.id && earlier->scheduled_for.value_or(earlier->appended) >= one.scheduled_for) continue;
+    if (id > one.id && scenario.dead_head == DeadHead::skip && earlier->requests > 0 && elapsed() >= 10min) continue;
     const Stored state = stored_state(*earlier);
     earlier->may_be_skipped =
         state == Stored::given_up || (state == Stored::dead && scenario.dead_head == DeadHead::skip);

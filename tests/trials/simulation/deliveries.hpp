@@ -23,6 +23,7 @@ struct Line {
   std::map<std::int64_t, Owed*> events;
   std::set<std::int64_t> under_way;
   std::int64_t last_begun{0};
+  Owed* first{nullptr};  ///< It is the one to go next.
 };
 
 /// One event on its way to one destination.
@@ -34,6 +35,8 @@ struct Owed {
   Line* line{nullptr};
   bool is_bad{false};  ///< This destination's receiver never takes it.
   bool is_cancelled_when_dead{false};
+  Timestamp created{};
+  Timestamp appended{};
   Duration due{0};
   std::optional<Timestamp> scheduled_for{};  ///< Until then, by the store's clock, later events may pass it.
 

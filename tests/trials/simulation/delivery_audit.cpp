@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 
 #include "simulation/demand.hpp"
 
@@ -168,6 +169,10 @@ std::string Auditor::name_of(std::int64_t id) const {
 bool Auditor::is_movable(const Account& account) const {
   if (account.settled() || account.dead()) return false;
   if (scenario_.ordering == Ordering::none || scenario_.dead_head == DeadHead::skip) return true;
+  if (account.scheduled())
+    return std::ranges::none_of(accounts_.beside(account), [&](const auto& mate) {
+      return mate.second->dead() && accounts_.goes_before(*mate.second, account, std::not_fn(&Account::settled));
+    });
   return accounts_.find_before(account, [](const Account& one) { return one.dead(); }) == nullptr;
 }
 
@@ -181,6 +186,13 @@ void Auditor::set_deadlines(Timestamp now, Duration recovery, Duration delivery)
     if (scenario_.ordering == Ordering::none) continue;
     Timestamp& last = last_of_aggregate[account.given.aggregate_id];
     last = account.delivered_by = std::max(account.delivered_by, last + scenario_.poll);
+  }
+  // A scheduled event may have to wait for any other of its aggregate, and those behind it with it.
+  std::set<std::string> with_scheduled;
+  for (const auto& [id, account] : accounts_.unsettled()) {
+    if (account->scheduled()) with_scheduled.insert(account->given.aggregate_id);
+    if (scenario_.ordering == Ordering::aggregate && with_scheduled.contains(account->given.aggregate_id))
+      account->delivered_by = last_of_aggregate[account->given.aggregate_id];
   }
 }
 

@@ -35,6 +35,7 @@ namespace {
 void Auditor::appended(std::span<const NewEvent> events, std::span<const AppendResult> results, Timestamp now) {
   demand(results.size() == events.size(), "append", [] { return "not one answer for each event"; });
   const std::size_t before = accounts_.unsettled().size();
+  accounts_.passes_bad_events = scenario_.dead_head == DeadHead::skip;
   for (std::size_t at = 0; at < events.size(); ++at) {
     const NewEvent& event = events[at];
     const AppendResult& result = results[at];
@@ -88,10 +89,17 @@ void Auditor::drop_oldest(std::size_t appended) {
 
 bool Auditor::is_blocked(const Account& account, const std::set<std::int64_t>& taken, Timestamp now) const {
   if (scenario_.ordering == Ordering::none) return false;
-  return accounts_.find_before(account, [&](const Account& earlier) {
-    const bool skipped = scenario_.dead_head == DeadHead::skip && earlier.dead();
-    return !earlier.settled() && !skipped && !taken.contains(earlier.id) && !earlier.steps_aside(now);
-  }) != nullptr;
+  const auto is_open = [&](const Account& one) {
+    return !one.settled() && !(scenario_.dead_head == DeadHead::skip && one.dead()) && !one.steps_aside(now);
+  };
+  const auto blocks = [&](const Account& one) {
+    return is_open(one) && !taken.contains(one.id) && accounts_.goes_before(one, account, is_open);
+  };
+  if (accounts_.find_before(account, blocks) != nullptr) return true;
+  const Accounts::Index& mates = accounts_.beside(account);
+  return account.scheduled() && !account.steps_aside(now) &&
+         std::any_of(mates.upper_bound(account.id), mates.end(),
+                     [&](const auto& later) { return blocks(*later.second); });
 }
 
 // An event that had a time to wait for does not go beside a later one that has passed it and is still in progress.
@@ -102,11 +110,11 @@ bool Auditor::is_overtaken(const Account& account) const {
                      [](const auto& later) { return later.second->status == Status::in_progress; });
 }
 
-void Auditor::note_passed(const Account& account, Timestamp now) {
+void Auditor::note_passed(const Account& account, const std::set<std::int64_t>& taken) {
   if (scenario_.traffic.delayed == 0) return;
   for (const auto& [id, earlier] : accounts_.beside(account)) {
     if (id >= account.id) return;
-    if (earlier->steps_aside(now)) earlier->passed_by = std::max(earlier->passed_by, account.id);
+    if (earlier->scheduled() && !taken.contains(id)) earlier->passed_by = std::max(earlier->passed_by, account.id);
   }
 }
 
@@ -180,7 +188,7 @@ void Auditor::claimed(const ClaimRequest& request, const ClaimResult& result, Ti
            about(account, " was claimed before an earlier one of its aggregate was settled"));
     demand(!account.scheduled() || !is_overtaken(account), "order",
            about(account, " was claimed while an event that has passed it is in progress"));
-    note_passed(account, now);
+    note_passed(account, taken);
   }
   if (!is_narrowed) check_shares(request, taken, now);
   for (const std::int64_t id : taken) {

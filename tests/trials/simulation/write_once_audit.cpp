@@ -90,7 +90,10 @@ void Auditor::check_handed_out(const Account& account, const std::set<std::int64
                                std::uint64_t begun, Timestamp earliest) const {
   demand(account.ended_at == 0 || account.ended_at > begun, "claim", about(account, " was handed out, but is settled"));
   const auto is_awaited = [&](const Account& one) {
-    return !one.acknowledged && !one.excused && !taken.contains(one.id) && !one.steps_aside(earliest);
+    if (one.acknowledged || one.excused || taken.contains(one.id) || one.steps_aside(earliest)) return false;
+    // The claim of an event with a due time has been checked, and may have passed a scheduled one.
+    return one.passed_by < account.id &&
+           accounts_.goes_before(one, account, [](const Account& other) { return !other.excused; });
   };
   demand(scenario_.ordering == Ordering::none || accounts_.find_before(account, is_awaited) == nullptr, "order",
          about(account, " was handed out before an earlier one of its aggregate was delivered"));
@@ -111,7 +114,7 @@ void Auditor::handed_out(const ClaimRequest& request, const ClaimResult& result,
     Account* account = accounts_.find(event.id);
     if (account == nullptr) continue;  // The event was dropped or purged during the call.
     check_handed_out(*account, taken, caller, begun, earliest);
-    note_passed(*account, earliest);
+    note_passed(*account, taken);
     taken.insert(event.id);
     if (account->claims < event.version) {
       demand(!account->due, "claim", about(*account, " has a due time, and was handed out without a claim"));

@@ -166,7 +166,7 @@ TEST_CASE("claims find the first due deliveries that neither are in flight nor f
     free.resize(std::min(free.size(), most));
     Observation seen;
     ObservedTables tables(memory.tables, seen);
-    const std::vector<HeldDelivery> found = under_way.read_due_deliveries(tables, kOnlySubscription, kNow, most);
+    const std::vector<HeldDelivery> found = under_way.read_due_deliveries(tables, kOnlySubscription, kNow, kNow, most);
     REQUIRE(subscribed::event_ids_of_rows(found) == subscribed::event_ids_of_rows(free));
     if (busy_share == 0) REQUIRE(seen.calls["held_by_time"] == 1);
   });

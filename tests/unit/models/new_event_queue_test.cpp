@@ -3,6 +3,7 @@
 #include "engine/write_once/new_event_queue.hpp"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "core/internal/store_services.hpp"
@@ -65,12 +66,15 @@ class ChoosingRelay {
   /// With `only`, it takes no others than those.
   Ids plain_choice(const ClaimRequest& request, const Ids* only = nullptr) {
     std::set<std::string> waiting;
+    std::map<std::string, std::optional<Timestamp>> first_due;  // Of the scheduled events so far.
     ByteBudget budget(request.max_bytes);
     Ids taken;
     for (const Event& row : all_events(*memory_.store)) {
       const bool is_in_flight = work_.in_flight_events.contains(row.id);
       if (!is_in_flight && is_final(row.publish_status)) continue;
       const std::string aggregate = row.aggregate_type + '/' + row.aggregate_id;
+      if (const auto due = first_due.find(aggregate); due != first_due.end() && due->second <= row.create_time)
+        waiting.insert(aggregate);
       const auto takes = [&](const RouteFilter* routes) { return accepts(*routes, row.publish_channel, row.topic); };
       const auto& claims = work_.running_store_claims;
       const bool may_go = is_new_event(row) && !is_in_flight && !waiting.contains(aggregate) &&
@@ -80,8 +84,10 @@ class ChoosingRelay {
           (only == nullptr || std::binary_search(only->begin(), only->end(), row.id))) {
         taken.push_back(row.id);
         budget.take(row);
-      } else if (request.ordering == Ordering::aggregate && holds_aggregate(row, now()) &&
-                 (!is_dead(row) || request.dead_head == DeadHead::block)) {
+      } else if (request.ordering == Ordering::aggregate && is_scheduled(row)) {
+        auto& due = first_due.try_emplace(aggregate, row.next_retry_time).first->second;
+        due = std::min(due, row.next_retry_time);
+      } else if (request.ordering == Ordering::aggregate && (!is_dead(row) || request.dead_head == DeadHead::block)) {
         waiting.insert(aggregate);
       }
     }
@@ -112,7 +118,8 @@ class ChoosingRelay {
   }
 
   void begin_flights(const write_once::ChosenEvents& choice) {
-    REQUIRE_FALSE(choice.head_of_line_blocked);
+    const auto is_overdue = [&](const Event& row) { return is_scheduled(row) && is_due(row, now()); };
+    REQUIRE((!choice.head_of_line_blocked || std::ranges::any_of(all_events(*memory_.store), is_overdue)));
     for (const Event& event : choice.events) {
       const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), now(), now()};
       work_.in_flight_events.emplace(

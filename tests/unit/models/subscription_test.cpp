@@ -71,6 +71,7 @@ class SubscriptionHistory {
       (void)subscriptions_.resume(name, "test");
       one.definition.paused.reset();
     }
+    wait(20min);
     for (int rounds = 0; free_delivery(clock_->now() + 1000h); ++rounds) {
       check(rounds < 30, "a delivery is never made");
       wait(2min);
@@ -104,10 +105,15 @@ class SubscriptionHistory {
     note("wait " + std::to_string(length / 1s) + "s");
     clock_->advance(length);
     subscribers_.stopwatch += length;
+    read_events();
   }
   void read_events() {
     events_.clear();
-    for (const Event& event : all_events(*store_)) events_[event.id] = event;
+    for (const Event& event : all_events(*store_)) {
+      events_[event.id] = event;
+      if (is_scheduled(event)) once_scheduled_.insert(event.id);
+      if (holds_aggregate(event, clock_->now()) && for_later_.erase(event.id) != 0) offer(event);
+    }
   }
   static bool is_withdrawn(const Event& event) { return event.publish_status == Status::cancelled; }
 
@@ -127,8 +133,9 @@ class SubscriptionHistory {
   }
   void offer(const Event& event) {
     note("event " + std::to_string(event.id) + " of " + event.aggregate_id + (event.next_retry_time ? ", later" : ""));
+    if (!holds_aggregate(event, clock_->now())) return (void)for_later_.insert(event.id);
     for (auto& [name, one] : plain_)
-      if (one.wants(event)) one.deliveries[event.id] = {};
+      if (one.wants(event)) one.deliveries[event.id] = {is_withdrawn(event) ? State::withdrawn : State::owed};
   }
 
   void change_event(Event event) {
@@ -143,6 +150,7 @@ class SubscriptionHistory {
       delete_or_replace(event, where);
     } else if (is_withdrawn(event)) {
       note("restore" + where);
+      once_scheduled_.insert(event.id);  // Once a route has claimed it, its row looks like that.
       check(store_->make_due(with_ids({event.id}), 1) == 1, "the event is not restored");
       each_delivery([](PlainDelivery& one) { one.state = one.state == State::withdrawn ? State::owed : one.state; });
     } else if (event.publish_status == Status::pending && (was_tried || !event.next_retry_time || dice_.percent(30))) {
@@ -154,10 +162,11 @@ class SubscriptionHistory {
       each_delivery([](PlainDelivery& one) {
         if (one.state == State::owed && !one.was_tried) one.state = State::withdrawn;
       });
-    } else if (event.publish_status == Status::pending && event.next_retry_time) {
+    } else if (event.publish_status == Status::pending && event.next_retry_time && !event.last_publish_time) {
       // Others may overtake an event that was scheduled until its time has come, even if that is moved very near.
       const Duration delay = dice_.one_of<Duration>({0s, is_scheduled(event) ? 0s : 4s, 10min, 20min});
       note("due in " + std::to_string(delay / 1s) + "s" + where);
+      if (is_scheduled(event) || delay > 4s) scan(), subscriptions_.update();  // It counts as offered once it was due.
       (void)store_->set_due_time(with_ids({event.id}), clock_->now() + delay, 1);
     }
     read_events();
@@ -166,6 +175,7 @@ class SubscriptionHistory {
   // A row that takes a used id is found only by a scan, as is a commit that comes late.
   void delete_or_replace(const Event& event, const std::string& where) {
     for (auto& [name, one] : plain_) one.deliveries.erase(event.id);
+    for_later_.erase(event.id);
     if (dice_.percent(50)) return run_sql("DELETE FROM biz_outbox_event" + where);
     const std::string number = "'e" + std::to_string(++appended_) + "'";
     run_sql("UPDATE biz_outbox_event SET publish_status = 0, next_retry_time = NULL, topic = '" +
@@ -210,11 +220,14 @@ class SubscriptionHistory {
     const SubscriptionStart start{static_cast<SubscriptionStart::From>(dice_.below(3)), clock_->now() - 3s};
     scan();
     if (plain_.erase(one.name) != 0) check(subscriptions_.remove(one.name), "the subscription is not removed");
+    for (const auto& [id, event] : events_)  // The marks go with the last subscription.
+      if (plain_.empty() && !holds_aggregate(event, clock_->now())) for_later_.insert(id);
     note("subscribe " + one.name + " from " + std::to_string(static_cast<int>(start.from)));
     check(subscriptions_.add(one, start), "the subscription is not added");
     PlainSubscription& added = plain_[one.name] = {one};
     for (const auto& [id, event] : events_)
-      if (added.wants(event) && !is_withdrawn(event) && start.from != SubscriptionStart::From::now &&
+      if (added.wants(event) && !for_later_.contains(id) && !is_withdrawn(event) &&
+          start.from != SubscriptionStart::From::now &&
           (start.from == SubscriptionStart::From::oldest || event.create_time >= start.time))
         added.deliveries[id] = {};
   }
@@ -249,6 +262,7 @@ class SubscriptionHistory {
       if (event.aggregate_id != filter.aggregate_id) continue;
       if (!(verb == "cancel" ? is_unfinished : verb == "retry" ? is_dead : is_replayed)) continue;
       ++expected;
+      if (for_later_.contains(id)) continue;
       PlainDelivery& delivery = one.deliveries[id];
       delivery = {verb == "cancel" ? State::cancelled : State::owed, is_unfinished && delivery.was_tried};
     }
@@ -305,7 +319,11 @@ class SubscriptionHistory {
     if (!one.wants(event)) return "is not wanted";
     if (event.publish_status == Status::pending && !is_due(event, now)) return "is not due";
     for (const auto& [earlier, delivery] : one.deliveries) {
-      if (earlier >= id || one.definition.order == Ordering::none) break;
+      // The place of a scheduled event is tested elsewhere. Here any other event may go before it, and need not.
+      const bool may_be_earlier = must_go && once_scheduled_.contains(id) && earlier > id &&
+                                  (delivery.state == State::dead || !is_due(events_.at(earlier), now));
+      if (one.definition.order == Ordering::none || (earlier >= id && !may_be_earlier)) continue;
+      if (!must_go && once_scheduled_.contains(earlier)) continue;
       const bool counts = one.wants(events_.at(earlier)) || (must_go && !is_due(events_.at(earlier), now));
       const bool blocks = (delivery.state == State::owed && counts) ||
                           (delivery.state == State::dead && one.definition.dead_head == DeadHead::block);
@@ -371,7 +389,9 @@ class SubscriptionHistory {
       check(found == expected, "the deliveries of event " + std::to_string(id) + " are shown wrongly");
     }
     const std::vector<Event> without_payloads = store_->query({}, {1000, false, std::nullopt, false});
-    check(owed_to_subscriptions(*store_, without_payloads) == owed, "maintenance is told of other owed events");
+    const std::set<Id> told = owed_to_subscriptions(*store_, without_payloads);
+    CAPTURE(told, owed);
+    check(told == owed, "maintenance is told of other owed events");
     for (const auto& [name, one] : plain_) compare_lists(one);
   }
 
@@ -419,6 +439,8 @@ class SubscriptionHistory {
   std::vector<std::unique_ptr<SubscriptionRelay>> relays_;
   std::map<Id, Event> events_;
   std::map<std::string, PlainSubscription> plain_;
+  std::set<Id> for_later_;  ///< These events have not been due yet, and so have no deliveries.
+  std::set<Id> once_scheduled_;
   int appended_{0};
   bool needs_scan_{false};
   bool is_healthy_{dice_.percent(30)};  ///< The receivers take everything.

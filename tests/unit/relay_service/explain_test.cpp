@@ -104,8 +104,10 @@ TEST_CASE_METHOD(Explaining, "a scheduled event is in the way of its aggregate o
   CHECK(kinds("A1") == "queued");
   CHECK(health().problems.empty());
   clock->advance(10s);
-  CHECK(kinds("A1") == "behind");
-  CHECK(reasons("A1").at(0).event_no == "reminder");
+  append(make_event("later", "A"));
+  CHECK(kinds("A1") == "queued");
+  CHECK(reasons("reminder").at(0).event_no == "A1");
+  CHECK(kinds("later") == "behind");
 }
 
 TEST_CASE_METHOD(Explaining, "a postponed event blocks its aggregate") {

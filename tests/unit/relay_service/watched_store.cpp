@@ -28,6 +28,7 @@ class WatchedConnection final : public ForwardingServices {
     return after("exchange").exchange(settlements, request);
   }
   Backlog backlog() override { return after("backlog").backlog(); }
+  std::vector<Event> sample_backlog(std::size_t limit) override { return after("backlog").sample_backlog(limit); }
   std::vector<ChannelBacklog> backlog_by_channel() override { return after("backlog_by_channel").backlog_by_channel(); }
   std::size_t change(const EventFilter& filter, const EventChange& change, std::size_t limit) override {
     return after(change.kind == EventChange::Kind::requeue ? "requeue" : "change").change(filter, change, limit);

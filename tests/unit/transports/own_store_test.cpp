@@ -39,6 +39,27 @@ class OwnStore {
   std::unique_ptr<IEventRepository> store = own.connect();
 };
 
+TEST_CASE_METHOD(OwnStore,
+                 "a route's claims begin behind another's backlog, until they find an event that may follow it") {
+  std::vector<NewEvent> events = make_events("reading", 2000);
+  for (NewEvent& event : events) event.topic = "readings";
+  add(events);
+  ClaimRequest alarms = in_order();
+  alarms.routes = {{RoutePattern::parse("MQ:alarms"), true}};
+  const auto first_id = [&] { return ClaimSelector(*store, alarms).first_id(); };
+  REQUIRE(store->claim(alarms).events.empty());
+  CHECK(first_id() == 2001);
+
+  events = {make_event("behind", "id-reading7"), make_event("free")};
+  for (NewEvent& event : events) event.topic = "alarms";
+  add(events);
+  ClaimResult claimed = store->claim(alarms);
+  if (claimed.events.empty() && claimed.more) claimed = store->claim(alarms);
+  CHECK(numbers_of(claimed.events) == Numbers{"free"});
+  clock->advance(1min);
+  CHECK(first_id() < 1);
+}
+
 TEST_CASE_METHOD(OwnStore, "a store of one's own keeps order and has many attempts, with or without rules") {
   (void)change_rules(*store, {{"preset", GENERATE("", "production")}});
   std::string arrived;

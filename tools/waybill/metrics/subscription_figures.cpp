@@ -24,7 +24,7 @@ void write_subscription_metrics(const std::vector<SubscriptionStats>& all, Times
                    {"retrying", &SubscriptionStats::retrying},
                    {"dead", &SubscriptionStats::dead}});
   gauge("waybill_subscription_scheduled_deliveries",
-        "This many of a subscription's deliveries are scheduled for later. They do not count as waiting.",
+        "This many of a subscription's deliveries wait for an event that was postponed after it was queued.",
         [](const SubscriptionStats& one) { return static_cast<double>(one.scheduled); });
   page.metric("waybill_subscription_finished_total", MetricsPage::Type::counter,
               "This many of a subscription's deliveries were delivered, cancelled, expired (older than its max_age), "

@@ -77,7 +77,7 @@ void RowCopies::build_sql_fragments() {
     const Column& original = *original_facts_.column(name);
     const Column copy = copy_column_named(name);
     definitions += dialect_.quoted(name) + " " + desired_copy_column(original).definition + ",\n    ";
-    values.push_back(dialect_.as_copy_column_value(dialect_.column_value_sql(original), copy));
+    values.push_back(value_for_copy(name));
     // The key's columns come first, and only they go into the joins and the index.
     if (values.size() > key_.size()) continue;
     links.push_back("c." + dialect_.quoted(name) + " = " + values.back());
@@ -89,9 +89,8 @@ void RowCopies::build_sql_fragments() {
   // A row with the key of a copy but another event number is a new event, so the joins compare the number too. If
   // either number is NULL, the key alone decides.
   if (finds_number) {
-    const std::string theirs = dialect_.column_value_sql(*original_facts_.column(number->second));
-    links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " +
-                    dialect_.as_copy_column_value(theirs, copy_column_named(number->second)) + ", 1 = 1)");
+    links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " + value_for_copy(number->second) +
+                    ", 1 = 1)");
     back_links.push_back(links.back());
   }
   sql_fragments_ = {
@@ -298,6 +297,35 @@ std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_
     for (const std::int64_t id : among(lock_originals_sql_)) locked.erase(id);
   });
   return locked;
+}
+
+std::string RowCopies::value_for_copy(const std::string& name) const {
+  return dialect_.as_copy_column_value(dialect_.column_value_sql(*original_facts_.column(name)),
+                                       copy_column_named(name));
+}
+
+std::string RowCopies::change_sql(bool all) const {
+  std::vector<std::string> differences;
+  for (const auto& [field, name] : model_.columns)
+    if (all || contains(field, "next_retry_time") || contains(field, detail::kDelayField))
+      differences.push_back(render("copy_differs", {{"name", dialect_.quoted(name)}, {"value", value_for_copy(name)}}));
+  return render("copy_change", {{"differs", differences.empty() ? "1 = 0" : list_of(differences, " OR ")}});
+}
+
+void RowCopies::copy_again(std::span<const std::int64_t> ids) {
+  if (copy_again_sql_.empty()) {
+    std::vector<std::string> assignments;
+    for (const std::string& name : copied_columns_)
+      assignments.push_back((dialect_.traits().qualified_assignments ? "c." : "") + dialect_.quoted(name) + " = " +
+                            value_for_copy(name));
+    copy_again_sql_ = render("copy_again", {{"assignments", list_of(assignments)}});
+  }
+  statements_.run_for_ids(copy_again_sql_, ids);
+}
+
+void RowCopies::cancel(std::span<const std::int64_t> ids) {
+  if (cancel_sql_.empty()) cancel_sql_ = render("copy_cancel");
+  statements_.run_for_ids(cancel_sql_, ids);
 }
 
 std::string RowCopies::referenced_original_condition() {

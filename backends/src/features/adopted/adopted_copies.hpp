@@ -14,6 +14,16 @@
 
 namespace waybill::backends {
 
+/// What has become of the row of a scheduled event.
+enum class RowChange : std::uint8_t {
+  none,
+  delivery_row_outdated,  ///< For a copy, it has not recorded yet that the original is there.
+  copy_outdated,
+  /// The original was there after its commit, and is gone. One that was never seen may have been deleted by the
+  /// transaction that wrote it, and is still delivered.
+  original_gone,
+};
+
 /// Manages the table of copies and its trigger on one connection. If the trigger is missing, it finds new rows by
 /// comparing the two tables.
 class RowCopies {
@@ -57,6 +67,11 @@ class RowCopies {
   void copy_rows_unless_triggered();
   /// Locks the originals of these copies without waiting, and returns the copies whose originals others have locked.
   [[nodiscard]] std::set<std::int64_t> try_lock_originals(std::span<const std::int64_t> ids);
+  /// Returns SQL for the RowChange of the copy whose delivery row is `d`. It compares the due time, or `all` columns.
+  [[nodiscard]] std::string change_sql(bool all) const;
+  /// Gives these copies the values that their originals have now.
+  void copy_again(std::span<const std::int64_t> ids);
+  void cancel(std::span<const std::int64_t> ids);
   /// Returns referenced_condition() for the copies: it holds for those whose originals must stay.
   [[nodiscard]] std::string referenced_original_condition();
   /// Deletes the originals before their copies are deleted, since a row without a copy would be delivered again.
@@ -84,6 +99,8 @@ class RowCopies {
   }
   /// Returns the column's copy as it is, or as it will be created.
   [[nodiscard]] Column copy_column_named(const std::string& name) const;
+  /// Returns SQL that converts the column of the original `t` for its copy.
+  [[nodiscard]] std::string value_for_copy(const std::string& name) const;
   /// Returns whether the column's copy is there, and can't hold all its values.
   [[nodiscard]] bool is_copy_column_too_narrow(const Column& original) const;
   /// Returns the triggers that `init` created on the user's table for this table of copies.
@@ -127,6 +144,8 @@ class RowCopies {
   std::string triggers_sql_;
   std::string catch_up_sql_;
   std::string remove_sql_;
+  std::string copy_again_sql_;
+  std::string cancel_sql_;
   std::string select_with_original_sql_;
   std::string lock_originals_sql_;
   bool had_copy_trigger_{false};

@@ -63,6 +63,7 @@ constexpr std::size_t kMaxRegistrationChunk = 10000;
 /// A delivered event keeps its delivery row this long, so that a relay can still look up the outcome of a COMMIT whose
 /// answer was lost, or find the next event of its aggregate.
 constexpr std::chrono::seconds kDeliveredRowRetention{5};
+constexpr std::size_t kMostRowsReread = 20'000;
 constexpr std::size_t kMaxRowsPerCleanup = 5000;
 
 }  // namespace
@@ -335,10 +336,13 @@ ClaimResult AdoptedStore::claim(const ClaimRequest& request, const ClaimScan& sc
   const bool more = register_before_claim(request, is_full_scan);
   ClaimResult result;
   result.more = more;
+  // If more rows have changed than one transaction reads again, the scan would find events that are not due.
+  const bool is_outdated = reread_due_rows();
+  result.more = result.more || is_outdated;
   // If all the claimed events turn out to have lost their rows, the scan is repeated in this transaction. Otherwise a
   // small claim, such as a probe, would need a commit for each deleted row, and would never catch up with a full buffer
   // that keeps dropping events.
-  for (std::size_t looked = 0; result.events.empty() && looked < kMaxSkippedRowsPerClaim;) {
+  for (std::size_t looked = 0; !is_outdated && result.events.empty() && looked < kMaxSkippedRowsPerClaim;) {
     ClaimResult scanned = scan();
     looked += scanned.events.empty() ? kMaxSkippedRowsPerClaim : scanned.events.size();
     result = finalize_claim(std::move(scanned), result.more);
@@ -489,12 +493,15 @@ bool AdoptedStore::scan_all_and_register(const ClaimRequest& request) {
   if (compares) delete_replaced_deliveries(range);
   is_backlog_registered_ =
       register_rows(request.lease, registration_chunk_rows_, range) < registration_chunk_rows_ && !range.last;
+  // A row may have been brought forward from any time. Only a search of all scheduled events finds that.
+  constexpr std::chrono::sys_days kLastDay{std::chrono::year{9999} / 12 / 31};
+  const bool is_reread = compares && reread_rows({}, kLastDay, false).first < kMostRowsReread;
   full_scan_pacer_.end();
   if (!is_backlog_registered_) {
     registration_chunk_rows_ = std::min(kMaxRegistrationChunk, 2 * registration_chunk_rows_);
     return true;
   }
-  may_have_missed_rows_ = may_have_missed_rows_ && !compares;
+  may_have_missed_rows_ = may_have_missed_rows_ && !is_reread;
   highest_registered_key_ = newest;
   registration_chunk_rows_ = usual_chunk;
   return false;
@@ -543,6 +550,59 @@ void AdoptedStore::delete_replaced_deliveries(const KeyRange& range) {
   });
   note_changed(*this, ids);
   if (ids.size() != kMaxRegistrationChunk) replaced_row_check_pacer_.end();
+}
+
+// The claim that follows reads the clock anew, so the range reaches a little into the future.
+bool AdoptedStore::reread_due_rows() {
+  if (!table_.reads_due_time()) return false;
+  const Timestamp time = now();
+  const auto [changed, reread] = reread_rows(std::min(reread_until_, time), time + std::chrono::seconds{1}, true);
+  if (changed == reread && changed < kMostRowsReread) reread_until_ = time;
+  return reread == kMostRowsReread;
+}
+
+// A delivery row is an index of the due time, and no more: the application may change its row until then. The delivery
+// row is updated and not replaced, because its id may be the event's.
+std::pair<std::size_t, std::size_t> AdoptedStore::reread_rows(Timestamp from, Timestamp until, bool all_fields) {
+  if (!table_.reads_due_time()) return {};
+  std::string& sql = changed_rows_sql_.at(all_fields ? 1 : 0);
+  if (sql.empty()) {
+    const std::string change =
+        copies_ ? copies_->change_sql(all_fields)
+                : table_.render(expand_placeholders(
+                      rows_.text("adopted_change"),
+                      {{"differs", all_fields ? "{other_time} OR {other_fields}" : "{other_time}"}}));
+    sql = expand_placeholders(query_text("adopted_changed"), {{"change", change}});
+  }
+  std::map<std::int64_t, RowChange> changes;
+  // Copies are delivered also if their table can't be read, or has been dropped.
+  tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
+    for (const Query row(rows_.get(sql).add(from, until, kMostRowsReread)); row->next();)
+      changes.emplace(row->integer(0), static_cast<RowChange>(row->integer(1)));
+  });
+  if (changes.empty()) return {};
+  const std::size_t count = changes.size();
+  const auto ids_with = [&](RowChange first, RowChange last) {
+    std::vector<std::int64_t> ids;
+    for (const auto& [id, change] : changes)
+      if (change >= first && change <= last) ids.push_back(id);
+    return ids;
+  };
+  for (const std::int64_t id : try_lock_rows(ids_with(RowChange::none, RowChange::original_gone))) changes.erase(id);
+  if (copies_) {
+    tolerating({ErrorCode::denied}, [&] {
+      for (const std::int64_t id :
+           copies_->try_lock_originals(ids_with(RowChange::copy_outdated, RowChange::copy_outdated)))
+        changes.erase(id);
+    });
+    copies_->copy_again(ids_with(RowChange::copy_outdated, RowChange::copy_outdated));
+    copies_->cancel(ids_with(RowChange::original_gone, RowChange::original_gone));
+    delete_delivery_rows(ids_with(RowChange::original_gone, RowChange::original_gone));
+  }
+  rows_.run_for_ids(query_text("adopted_reread"), ids_with(RowChange::delivery_row_outdated, RowChange::copy_outdated));
+  for (Event& event : mark_invalid_rows_dead()) unreported_dead_events_.push_back(std::move(event));
+  note_changed(*this, ids_with(copies_ ? RowChange::copy_outdated : RowChange::none, RowChange::original_gone));
+  return {count, changes.size()};
 }
 
 // Marks the rows that are not valid events as dead, and returns them. The statement that registered or refreshed them

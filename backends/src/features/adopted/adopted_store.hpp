@@ -4,6 +4,8 @@
 // Such a table lacks the columns for leases and retries. So each new row is "registered": it gets a row in a table of
 // Waybill's, the delivery table, and is claimed from there. The outcome is then written back to the application's row.
 
+#include <array>
+
 #include "core/internal/ages.hpp"
 #include "core/internal/pacer.hpp"
 #include "features/adopted/adopted_copies.hpp"
@@ -75,10 +77,12 @@ class AdoptedStore : public Table {
   void show(std::span<const std::int64_t> ids) final { (void)write_back_or_mark_dead(ids); }
   /// Skips fenced settlements, whose rows may have been changed by hand since.
   void write_back_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
+  bool reread_due_rows() final;
   /// Forgets what was registered since the last commit, because the transaction was rolled back.
   void on_rollback() noexcept final {
     is_backlog_registered_ = was_last_claim_full_ = false;
     unreported_dead_events_.clear();
+    reread_until_ = {};
     registration_chunk_rows_ = (registration_chunk_rows_ + 3) / 4;  // the disk may have had no room for so many
   }
   void on_external_commit() noexcept final { may_have_missed_rows_ = true; }
@@ -148,6 +152,9 @@ class AdoptedStore : public Table {
   /// Deletes the delivery rows whose ids `search` returns, and returns the ids that it has deleted.
   std::vector<std::int64_t> lock_and_delete_deliveries(const std::function<std::vector<std::int64_t>()>& search);
   void delete_replaced_deliveries(const KeyRange& range);
+  /// Does the work of reread_due_rows() for the due times in a range. It compares just those times unless `all_fields`
+  /// is set. Returns how many rows it found changed, and how many of those nobody had locked.
+  std::pair<std::size_t, std::size_t> reread_rows(Timestamp from, Timestamp until, bool all_fields);
   /// Marks as dead, and returns, the rows that this transaction has found invalid while registering or refreshing them.
   std::vector<Event> mark_invalid_rows_dead();
 
@@ -168,7 +175,9 @@ class AdoptedStore : public Table {
   Pacer replaced_row_check_pacer_;  ///< Paces delete_replaced_deliveries().
   /// The results of query_text(). They must stay in place, because Statements caches by the address of a text.
   std::map<std::string_view, std::string> rendered_sql_by_name_;
-  std::string insert_event_sql_;  ///< It is made when it is first needed.
+  std::string insert_event_sql_;                 ///< It is made when it is first needed.
+  std::array<std::string, 2> changed_rows_sql_;  ///< So are these, by `all_fields`.
+  Timestamp reread_until_{};  ///< The rows that were due before this time have been read again since then.
   Statements rows_;
   Statements upkeep_;
   std::map<View, Statements> views_;

@@ -34,6 +34,10 @@ constexpr std::string_view kRegisteredColumns =
 constexpr std::string_view kColumnsRefreshedOnRetry =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, trace_id, remark";
+/// The delivery row waits for a time that was read from the application's row. Once Waybill has set one, that counts.
+constexpr const char* kAwaitsRowsTimeSql =
+    "d.publish_status + 0 = 0 AND d.last_publish_time IS NULL AND d.retry_count = 0 AND d.next_retry_time > "
+    "d.update_time";
 constexpr const char* kSuccessTimeSql = "(CASE WHEN d.publish_status = 2 THEN d.published_time END)";
 
 std::string index_name_prefix(const TableModel& model) { return "idx_" + model.delivery_table; }
@@ -187,6 +191,8 @@ bool AdoptedTable::writes_back_claims() const {
   return !model_.status.in_progress.empty() || std::any_of(written_at_claim.begin(), written_at_claim.end(),
                                                            [&](const char* one) { return maps_field(one); });
 }
+
+bool AdoptedTable::reads_due_time() const { return reads_field("next_retry_time") || reads_field(detail::kDelayField); }
 
 bool AdoptedTable::has_archive() const { return has_waybill_time_format(*dialect_, model_, facts_); }
 
@@ -472,6 +478,11 @@ std::string AdoptedTable::effective_field_sql(std::string_view name) const {
     return source_column_of(name) != nullptr ? "COALESCE(" + value + ", d.create_time)" : "d.create_time";
   if (name == "published_time" && !maps_field(name)) return kSuccessTimeSql;
   if (!is_among(kDelivered, name)) return value;
+  if (name == "next_retry_time" && reads_due_time())
+    return std::string("CASE WHEN d.id IS NULL OR (") + kAwaitsRowsTimeSql + ") THEN " + value +
+           " ELSE d.next_retry_time END";
+  if (name == "lock_until" && is_table_of_copies())  // See build_rereading_fragments().
+    return "CASE WHEN d.id IS NULL THEN " + value + " WHEN d.publish_status = 1 THEN d.lock_until END";
   return "CASE WHEN d.id IS NULL THEN " + value + " ELSE d." + std::string(name) + " END";
 }
 
@@ -531,6 +542,12 @@ std::string AdoptedTable::registration_value_sql(std::string_view name) const {
   if (name == "fail_reason") value = "COALESCE(" + sql_fragments_.at("flaw") + ", " + value + ")";
   if (is_required_field(name)) value = "COALESCE(" + value + ", '')";
   return is_integer_field(name) || is_time_field(name) ? value : dialect_->truncated_text_sql(value);
+}
+
+// The same for an event that has not been attempted.
+std::string AdoptedTable::first_value_sql(std::string_view name) const {
+  if (name != "aggregate_type" || !delayed_events_skip_order()) return registration_value_sql(name);
+  return dialect_->truncated_text_sql("COALESCE(" + ordering_aggregate_type_sql() + ", '')");
 }
 
 /// Returns SQL for the status that is written back to the row. If the table lacks a status, the nearest one is used.
@@ -613,6 +630,7 @@ void AdoptedTable::build_sql_fragments() {
       redated = dialect_->quoted(model_.columns.at(time)) + " = " +
                 times_->write_sql(time, traits.numbered_parameters ? "?1" : "?");
   build_registration_fragments();
+  build_rereading_fragments();
 }
 
 // Builds the conditions on the status of `t`:
@@ -666,9 +684,7 @@ void AdoptedTable::build_registration_fragments() {
   sql_fragments_["registered_columns"] = std::string(kRegisteredColumns);
   Values values;
   for (const std::string& name : split_comma_list(kRegisteredColumns)) {
-    const bool orders = name == "aggregate_type" && delayed_events_skip_order();
-    values.push_back(orders ? dialect_->truncated_text_sql("COALESCE(" + ordering_aggregate_type_sql() + ", '')")
-                            : registration_value_sql(name));
+    values.push_back(first_value_sql(name));
     // A lease counts from this time.
     if (name == "update_time" && !model_.status.in_progress.empty())
       values.back() = render("CASE WHEN {left} THEN ") + now_sql() + " ELSE " + values.back() + " END";
@@ -680,6 +696,36 @@ void AdoptedTable::build_registration_fragments() {
       values.push_back((dialect_->traits().qualified_assignments ? "d." : "") + name + " = " +
                        registration_value_sql(name));
   sql_fragments_["refreshed"] = list_of(values);
+}
+
+// Builds the fragments that keep the delivery row of a scheduled event in line with its row:
+// - {awaits} holds for such a delivery row, and {still_pending} for its row.
+// - {other_time} says that the row has another due time by now, and {other_fields} that it differs in anything else.
+// - {reread} is the SET list that takes all that from the row. For a copy it also sets lock_until, which a pending
+// event
+//   has no other use for, to record that the original was there after its commit.
+void AdoptedTable::build_rereading_fragments() {
+  const std::string alias = dialect_->traits().qualified_assignments ? "d." : "";
+  const std::string due = "COALESCE(" + registration_due_time_sql() + ", d.update_time)";
+  Values differences;
+  Values assignments{alias + "next_retry_time = " + due,
+                     render(alias + "fail_reason = COALESCE({flaw}, d.fail_reason)"),
+                     render(alias + "publish_status = CASE WHEN {flaw} IS NULL THEN 0 ELSE {flawed} END")};
+  if (is_table_of_copies())
+    assignments.push_back(render(alias + "lock_until = CASE WHEN {flaw} IS NULL THEN d.update_time END"));
+  for (const std::string& name : split_comma_list(kColumnsRefreshedOnRetry)) {
+    if (name == "event_no" || name == "remark") continue;  // A row that differs in these is another event.
+    const std::string value = first_value_sql(name);
+    assignments.push_back(alias + name + " = " + value);
+    if (name != "event_version")
+      differences.push_back("COALESCE(d." + name + ", '') <> " +
+                            dialect_->as_comparable_text("COALESCE(" + value + ", '')"));
+  }
+  sql_fragments_["awaits"] = kAwaitsRowsTimeSql;
+  sql_fragments_["still_pending"] = dialect_->status_condition_no_index(sql_fragments_["pending"]);
+  sql_fragments_["other_time"] = "d.next_retry_time <> " + due;
+  sql_fragments_["other_fields"] = list_of(differences, " OR ");
+  sql_fragments_["reread"] = list_of(assignments);
 }
 
 std::string AdoptedTable::render(std::string_view text) const { return expand_placeholders(text, sql_fragments_); }
@@ -1076,11 +1122,10 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint_sql_and_prefix() c
 /// pending row can be a new one. The condition also holds where the delivery row can't tell, because it was made under
 /// another mapping or for an invalid row.
 std::string AdoptedTable::same_row_condition() const {
-  const bool is_copy = user_visible_key_ != key_;
   // A writer that repeats an event number means the same event. A key that the database repeats implies nothing.
   const bool key_is_writers_number =
       maps_field("event_no") && !has_separate_event_no_column() && !is_single_integer_key(facts_, key_);
-  if (is_copy || key_is_writers_number) return "1 = 1";
+  if (is_table_of_copies() || key_is_writers_number) return "1 = 1";
   const std::string is_old = "(NOT (" + status_in_condition({&model_.status.pending}) + ") OR ";
   if (!needs_row_fingerprint())
     return is_old + "d.event_no = " + registration_value_sql("event_no") + " OR d.event_no LIKE " +

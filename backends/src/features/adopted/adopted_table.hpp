@@ -61,6 +61,8 @@ class AdoptedTable {
   }
   /// Returns whether the field comes from a column, or from a part of one.
   [[nodiscard]] bool reads_field(std::string_view name) const { return source_column_of(name) != nullptr; }
+  /// Returns whether a row can say when it is due.
+  [[nodiscard]] bool reads_due_time() const;
   /// Returns a query for the key as text, create_time, aggregate_type and aggregate_id of the 1,000 rows with the
   /// highest keys that meet the condition, the highest first. It needs key_is_id().
   [[nodiscard]] std::string highest_rows_sql(std::string_view condition) const;
@@ -121,6 +123,8 @@ class AdoptedTable {
   void build_sql_fragments();
   void build_status_fragments();
   void build_registration_fragments();
+  void build_rereading_fragments();
+  [[nodiscard]] bool is_table_of_copies() const { return user_visible_key_ != key_; }
 
   [[nodiscard]] const TableFacts::Column* column(std::string_view name) const { return facts_.column(name); }
   [[nodiscard]] std::string aliased_column_sql(std::string_view name) const;  ///< `t`.`column`, or empty
@@ -188,6 +192,7 @@ class AdoptedTable {
   [[nodiscard]] bool retries_at_once() const;
   [[nodiscard]] std::string registration_due_time_sql() const;
   [[nodiscard]] std::string registration_value_sql(std::string_view name) const;
+  [[nodiscard]] std::string first_value_sql(std::string_view name) const;
   /// Returns the SET list of the UPDATE that copies the delivery state from `d` to the mapped columns of `t`.
   [[nodiscard]] std::string write_back_assignments_sql() const;
   [[nodiscard]] std::string written_back_status_sql() const;

@@ -62,6 +62,19 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
       if (!rows_.fan_out_records.contains(*one)) ids.push_back(*one);
     return ids;
   }
+  std::vector<Timed> timed_after(const PendingPlace& place, std::size_t limit) override {
+    std::vector<Timed> found;
+    const auto& timed = db_.table.scheduled();
+    const std::pair from{place.due.value_or(Timestamp::min()), place.after.value_or(std::numeric_limits<Id>::max())};
+    for (auto one = timed.upper_bound(from); one != timed.end() && found.size() < limit; ++one) {
+      const Event& event = db_.table.at((*one).second);
+      const auto mark = rows_.fan_out_records.find(event.id);
+      found.push_back({event.id, (*one).first,
+                       mark != rows_.fan_out_records.end() && is_offered(mark->second, event, false),
+                       is_scheduled(event)});
+    }
+    return found;
+  }
 
   std::vector<Row> rows() override {
     return walk_map<Row>(rows_.subscriptions_by_id, {kNoLimit}, [](const auto& one) { return one.second.row; });

@@ -19,6 +19,7 @@
 #include "sql/counters.hpp"
 #include "sql/owed_events.hpp"
 #include "sql/referenced_rows.hpp"
+#include "waybill/lifecycle.hpp"
 
 namespace waybill::backends {
 namespace {
@@ -134,8 +135,10 @@ class SqlSubscriptionTables final : public ISubscriptionTables {
   void set_head(const std::string& head) override;
   Ids event_ids(const Walk& walk) override;
   Ids unmarked(Id first, Id last, std::size_t limit) override;
+  std::vector<Timed> timed_after(const PendingPlace& place, std::size_t limit) override;
   Ids try_lock_events(IdList events) override {
     const std::set<Id> locked = open_store_.table().try_lock_rows(events);
+    open_store_.table().reread_due_rows();
     return {locked.begin(), locked.end()};
   }
   bool is_before(Id a, Id b) override { return open_store_.rows().driver().id_before(a, b); }
@@ -187,6 +190,7 @@ class SqlSubscriptionTables final : public ISubscriptionTables {
   [[nodiscard]] bool is_on_server() { return open_store_.rows().driver().list_places; }
   [[nodiscard]] const std::string& event_table() { return open_store_.table().traits().name; }
   [[nodiscard]] Statement& named_statement(std::string_view name) { return open_store_.rows().named(name); }
+  [[nodiscard]] Timestamp store_time() { return now().value_or(Timestamp::max() - kShortestSchedule); }
   /// Returns the number under which the queue table stores that subscription's queue.
   [[nodiscard]] Id queue_number_of(Id subscription);
 
@@ -199,6 +203,9 @@ struct PendingRow {
   std::int64_t id{0};
   Timestamp due_time{};
   bool is_offered{false};
+  bool is_scheduled{false};
+
+  [[nodiscard]] bool is_for_later(Timestamp now) const { return is_scheduled && due_time > now; }
 };
 
 /// Reads a PendingRow from the columns that begin at `first`: the id, the start of the mark or NULL, event_no,
@@ -209,8 +216,11 @@ PendingRow read_pending_row(const Table& table, const Statement& row, int first,
   event.aggregate_id = row.text(first + 3);
   event.event_type = row.text(first + 4);
   event.create_time = row.time(first + 5);
-  return {row.integer(first), row.is_null(first + 6) ? Timestamp{} : row.time(first + 6),
-          !row.is_null(first + 1) && is_offered(row.text(first + 1), event, has_fixed_create_time(table))};
+  const bool has_time = !row.is_null(first + 6);
+  const Timestamp due = has_time ? row.time(first + 6) : Timestamp{};
+  return {row.integer(first), due,
+          !row.is_null(first + 1) && is_offered(row.text(first + 1), event, has_fixed_create_time(table)),
+          has_time && due > event.create_time + kShortestSchedule};
 }
 
 /// Returns the pending events after `place` that have its due time, or with `later` those of all later times. Events
@@ -249,14 +259,22 @@ class PredecessorScan {
   }
   void add_row(const PendingRow& row) { page_.push_back(row); }
 
+  /// Returns how many events it has passed that are scheduled for later.
+  [[nodiscard]] std::size_t passed_count() const noexcept { return passed_count_; }
+
   /// Processes the page that was read. When a scan ends, its `most` earliest events are added to `found`.
-  void process_page(bool (*is_before)(std::int64_t, std::int64_t), std::size_t most, ISubscriptionTables::Ids& found) {
+  void process_page(bool (*is_before)(std::int64_t, std::int64_t), std::size_t most, Timestamp now,
+                    ISubscriptionTables::Ids& found) {
     constexpr std::size_t kLargestPage = 1024;
     std::vector<PendingRow> rows = std::exchange(page_, {});
     std::sort(rows.begin(), rows.end(), [&](const auto& a, const auto& b) { return is_before(b.id, a.id); });
     auto row = rows.begin();
     for (; row != rows.end() && !row->is_offered; ++row) {
-      last_read_id_ = unoffered_ids_.emplace_back(row->id);
+      last_read_id_ = row->id;
+      if (row->is_for_later(now))
+        ++passed_count_;
+      else
+        unoffered_ids_.push_back(row->id);
       if (unoffered_ids_.size() > most) unoffered_ids_.pop_front();
     }
     if (row == rows.end() && rows.size() == page_size_) {
@@ -278,6 +296,7 @@ class PredecessorScan {
   std::vector<const Event*> start_events_;
   std::optional<std::int64_t> last_read_id_;
   std::size_t page_size_{kFirstPageRows};
+  std::size_t passed_count_{0};
   std::vector<PendingRow> page_;
   std::list<std::int64_t> unoffered_ids_;
 };
@@ -285,7 +304,8 @@ class PredecessorScan {
 /// Finds the unoffered predecessors of `events` by reading all pending events up to the last of them, or returns
 /// nullopt if those are too many. Mostly the routes keep up, so that few events are pending besides these. SQLite can
 /// then do without its index of aggregates, which would make every event dearer to write and to finish.
-std::optional<ISubscriptionTables::Ids> predecessors_among_few(Table& table, std::span<const Event* const> events) {
+std::optional<ISubscriptionTables::Ids> predecessors_among_few(Table& table, std::span<const Event* const> events,
+                                                               Timestamp now) {
   ISubscriptionTables::Ids known;
   std::unordered_set<std::string_view> aggregates(events.size());
   for (const Event* event : events) {
@@ -296,7 +316,8 @@ std::optional<ISubscriptionTables::Ids> predecessors_among_few(Table& table, std
   const std::size_t most = 256 + 5 * events.size();
   ISubscriptionTables::Ids earlier;
   std::size_t count = 0;
-  for (const Query row(table.rows().named("pending_aggregates").add(known.back(), most)); row->next();) {
+  for (const Query row(table.rows().named("pending_aggregates").add(known.back(), most, now + kShortestSchedule));
+       row->next();) {
     if (++count == most) return std::nullopt;
     const std::int64_t id = row->integer(0);
     if (id < known.back() && !std::binary_search(known.begin(), known.end(), id) && aggregates.contains(row->text(1)))
@@ -343,7 +364,7 @@ SubscriptionRows::Ids SqlSubscriptionTables::event_ids(const Walk& walk) {
 SubscriptionRows::Ids SqlSubscriptionTables::unmarked(Id first, Id last, std::size_t limit) {
   Statement& query = open_store_.table().view(View::listed).named("unmarked_ids");
   for (const Id end : {first, last}) open_store_.table().add_key(query, end);
-  return integers(query.add(event_table(), limit));
+  return integers(query.add(event_table(), store_time(), limit));
 }
 
 std::vector<SubscriptionRows::Row> SqlSubscriptionTables::rows() {
@@ -637,7 +658,8 @@ std::unique_ptr<ISubscriptionTables> subscription_tables_of(OpenStore& store, Su
 // against the subscriptions' filters. An offered event has a fan-out record (a mark) that matches its row.
 
 // Reads the next page of pending events, in the order of due time and id, and returns those that were not offered. It
-// advances `place`, which is empty at the start of a search and again after its end.
+// advances `place`, which is empty at the start of a search and again after its end. The search ends where all further
+// events are scheduled for later.
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<PendingPlace>& place, std::size_t limit) {
   Table& table = open_store_.table();
   // An existing table's unmarked rows may not be in its delivery table, rows(), yet, so the first page asks the table
@@ -646,13 +668,24 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<Pendin
   const PendingPlace from = std::exchange(place, std::nullopt).value_or(PendingPlace{});
   for (const bool later : {false, true}) {
     const std::vector<PendingRow> rows = read_pending_rows_after(table, from, later, limit);
+    const Timestamp now = later && !rows.empty() ? store_time() : Timestamp::max();
     for (const PendingRow& row : rows)
-      if (!row.is_offered) ids.push_back(row.id);
-    if (rows.size() < limit) continue;
+      if (!row.is_offered && !row.is_for_later(now)) ids.push_back(row.id);
+    if (rows.size() < limit || rows.back().due_time - kShortestSchedule > now) continue;
     place = PendingPlace{later ? rows.back().due_time : from.due, rows.back().id};
     break;
   }
   return ids;
+}
+
+auto SqlSubscriptionTables::timed_after(const PendingPlace& place, std::size_t limit) -> std::vector<Timed> {
+  std::vector<Timed> found;
+  for (const bool later : {false, true}) {
+    if (later ? found.size() == limit : !place.after) continue;
+    for (const PendingRow& row : read_pending_rows_after(open_store_.table(), place, later, limit - found.size()))
+      found.push_back({row.id, row.due_time, row.is_offered, row.is_scheduled});
+  }
+  return found;
 }
 
 // Returns unoffered events that precede the given ones in their aggregates, with one PredecessorScan for each
@@ -662,10 +695,11 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   Table& table = open_store_.table();
   if (std::optional<Ids> unmarked = table.ids_without_fan_out_record()) return std::move(*unmarked);
   if (events.empty()) return {};
+  const Timestamp now = store_time();
   // A dialect that has this query creates the index only when it is needed.
   if (!table.rows().driver().text("order_index").empty()) {
     if (table.rows().texts().is_outbox())
-      if (std::optional<Ids> few = predecessors_among_few(table, events)) return std::move(*few);
+      if (std::optional<Ids> few = predecessors_among_few(table, events, now)) return std::move(*few);
     named_statement("order_index").run();
   }
   std::vector<const Event*> latest_first(events.begin(), events.end());
@@ -678,6 +712,7 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   walks.reserve(by_aggregate.size());
   for (auto& [aggregate, walk] : by_aggregate) walks.push_back(&walk);
   Ids found;
+  bool has_tried_by_time = false;
   // All walks take each step together, so that many aggregates share a round trip.
   for (Event scratch; !walks.empty();
        std::erase_if(walks, [](const PredecessorScan* walk) { return walk->is_finished(); })) {
@@ -685,7 +720,18 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
         table.rows(), "pending_marks_before", walks.size(),
         [&](Statement& query, std::size_t at, bool is_padding) { walks[at]->bind(table, query, is_padding); },
         [&](const Statement& row, std::size_t at) { walks[at]->add_row(read_pending_row(table, row, 1, scratch)); });
-    for (PredecessorScan* walk : walks) walk->process_page(table.rows().driver().id_before, limit, found);
+    for (PredecessorScan* walk : walks) walk->process_page(table.rows().driver().id_before, limit, now, found);
+    // An aggregate may have any number of events for later, which have no marks. The index by time leaves them out.
+    constexpr std::size_t kMostPassed = 16;
+    if (std::ranges::none_of(walks, [](const PredecessorScan* walk) { return walk->passed_count() > kMostPassed; }) ||
+        std::exchange(has_tried_by_time, true))
+      continue;
+    std::optional<PendingPlace> place;
+    Ids all;
+    for (const std::size_t rows : {16U, 256U, 4096U}) {
+      std::ranges::copy(unoffered(place, rows), std::back_inserter(all));
+      if (!place) return all;
+    }
   }
   return found;
 }

@@ -6,9 +6,9 @@
 // as those behind an earlier event of their aggregate. After kQuantum of those it stops, and the next claim resumes
 // there. Each database implements the scans themselves.
 //
-// With ordering, the due times of scheduled events may be in another order than their ids, so that a walk skips many
-// for each one that it can take. The events that such a walk claims are remembered as "costly heads". Once one is
-// settled, the next events of its aggregate are read directly, without another walk.
+// With ordering, a claim takes an aggregate's events by rising ids. If their due times are in another order, a walk
+// skips many for each one that it can take. The events that such a walk claims are remembered as "costly heads". Once
+// one is settled, the next events of its aggregate are read directly, without another walk.
 
 #include "sql/claim/claim_passes.hpp"
 

@@ -31,6 +31,7 @@ class ClaimPasses : protected NewEventCursor::RowScanner {
  public:
   /// Reports that the event was settled, so that its aggregate may move.
   void on_event_settled(std::int64_t event_id) {
+    cursor_.note_settled(event_id);
     if (cursor_.engaged() && last_request_.ordering == Ordering::aggregate) cursor_.on_event_settled(event_id);
     if (costly_head_ids_.erase(event_id) != 0) settled_head_ids_.push_back(event_id);
   }
@@ -88,6 +89,7 @@ class ClaimPasses : protected NewEventCursor::RowScanner {
   ClaimBudget budget_;
   bool constrained_{false};  ///< Ordering, routes or refused rows may block an event, so that it has to be skipped.
   bool takes_new_{true};
+  std::size_t foreign_count_{0};  ///< It counts the rows of other routes that walks have skipped.
   // These are kept between claims.
   NewEventCursor cursor_;
   std::size_t average_event_bytes_{0};  ///< The average size of an event, if the dialect has to ask for rows ahead.

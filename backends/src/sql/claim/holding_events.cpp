@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/internal/sorting.hpp"
 #include "core/internal/write_once_table.hpp"
 
 namespace waybill::backends {
@@ -30,12 +31,16 @@ void HoldingEvents::count_passed(std::size_t scheduled) noexcept {
   if (passed_ >= most_passed() && claims_by_aggregate_ == 0) claims_by_state_ = kClaimsPerChoice;
 }
 
-const std::vector<std::int64_t>* HoldingEvents::of(std::string_view type, std::string_view aggregate,
-                                                   std::int64_t last_id) {
-  const auto is_read = [&] { return has_read_all_ || !id_before_(*last_read_id_, last_id); };
+void HoldingEvents::sort_by_id(std::vector<OrderKey>& events) const {
+  sort_items(events, [this](const OrderKey& a, const OrderKey& b) { return id_before_(a.id, b.id); });
+}
+
+const std::vector<OrderKey>* HoldingEvents::of(std::string_view type, std::string_view aggregate,
+                                               std::optional<std::int64_t> last_id) {
+  const auto is_read = [&] { return has_read_all_ || (last_id && !id_before_(*last_read_id_, *last_id)); };
   if (reads_by_state() && !last_read_id_) read_by_state(request_->limit + 50);
   if (reads_by_state() && !is_read() && !has_read_most_) read_by_state(request_->limit + kMostBlockedNewEvents);
-  return reads_by_state() && is_read() ? &ids_[{std::string(type), std::string(aggregate)}] : nullptr;
+  return reads_by_state() && is_read() ? &events_[{std::string(type), std::string(aggregate)}] : nullptr;
 }
 
 // One statement reads all, or an event that changes its state in between could be missed.
@@ -47,19 +52,21 @@ void HoldingEvents::read_by_state(std::size_t most_new) {
     query.add(most_new, dead_events_block, index_has_retry_count_, kMostOtherEvents);
   else
     query.add(now_, most_new, dead_events_block, kMostOtherEvents);
-  ids_.clear();
+  events_.clear();
   std::size_t fresh = 0;
   std::size_t others = 0;
   std::int64_t last_new = 0;
   for (const Query row(query); row->next();) {
-    const std::int64_t kind = row->integer(3);
-    if (kind != 2) ids_[{std::string(row->text(1)), std::string(row->text(2))}].push_back(row->integer(0));
-    if (kind != 0)
+    const bool is_new = row->is_null(3);
+    if (const Hold hold = is_new ? Hold::by_id : hold_of(*row, 3); hold != Hold::none)
+      events_[{std::string(row->text(1)), std::string(row->text(2))}].push_back(
+          order_key(row->integer(0), hold, row->time(4), request_->dead_head));
+    if (!is_new)
       ++others;
     else if (fresh++ == 0 || id_before_(last_new, row->integer(0)))
       last_new = row->integer(0);
   }
-  for (auto& [aggregate, ids] : ids_) std::sort(ids.begin(), ids.end(), id_before_);
+  for (auto& [aggregate, events] : events_) sort_by_id(events);
   last_read_id_ = last_new;
   has_read_all_ = fresh < most_new;
   has_read_most_ = most_new == request_->limit + kMostBlockedNewEvents;

@@ -6,10 +6,25 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/aggregate_order.hpp"
 #include "sql/statements.hpp"
 #include "waybill/event_repository.hpp"
 
 namespace waybill::backends {
+
+using AggregateKey = std::pair<std::string, std::string>;
+
+/// The values of {hold} in a query.
+enum class Hold : std::uint8_t {
+  none,   ///< The event is scheduled for later.
+  by_id,  ///< It is not scheduled.
+  due,    ///< It is scheduled, and its time has come.
+  bad,    ///< It is not scheduled, and keeps failing (kClaimsOfBadEvent).
+};
+[[nodiscard]] inline Hold hold_of(const Statement& row, int column) { return static_cast<Hold>(row.integer(column)); }
+[[nodiscard]] inline OrderKey order_key(std::int64_t id, Hold hold, Timestamp time, DeadHead dead_head) {
+  return {id, hold == Hold::bad && dead_head == DeadHead::skip ? Timestamp::max() : time, hold == Hold::due};
+}
 
 /// Finds the events that hold an aggregate (see holds_aggregate()) without reading those that are scheduled for later.
 ///
@@ -36,17 +51,16 @@ class HoldingEvents {
   [[nodiscard]] std::size_t most_passed() const noexcept { return 4 * request_->limit + 250; }
   [[nodiscard]] bool reads_by_state() const noexcept { return claims_by_state_ > 0; }
 
-  /// Returns the ascending ids of the events that hold the aggregate, of which none up to `last_id` is missing. Returns
-  /// nullptr if the caller has to read the index by aggregate.
-  [[nodiscard]] const std::vector<std::int64_t>* of(std::string_view type, std::string_view aggregate,
-                                                    std::int64_t last_id);
+  /// Returns the events that hold the aggregate by ascending id, of which none is missing, or none up to `last_id`.
+  /// Returns nullptr if the caller has to read the index by aggregate.
+  [[nodiscard]] const std::vector<OrderKey>* of(std::string_view type, std::string_view aggregate,
+                                                std::optional<std::int64_t> last_id);
+  void sort_by_id(std::vector<OrderKey>& events) const;
   /// Returns whether a later event of the aggregate is being delivered. It has passed this one while that was
   /// scheduled, and two events of an aggregate must not be under way at once.
   [[nodiscard]] bool was_overtaken(std::string_view type, std::string_view aggregate, std::int64_t id);
 
  private:
-  using AggregateKey = std::pair<std::string, std::string>;
-
   void read_by_state(std::size_t most_new);
 
   Statements& statements_;
@@ -56,8 +70,8 @@ class HoldingEvents {
   const ClaimRequest* request_{nullptr};
   Timestamp now_{};
   std::size_t passed_{0};
-  std::map<AggregateKey, std::vector<std::int64_t>> ids_;
-  std::optional<std::int64_t> last_read_id_;  ///< `ids_` lacks no event up to this id. Empty before the first read.
+  std::map<AggregateKey, std::vector<OrderKey>> events_;
+  std::optional<std::int64_t> last_read_id_;  ///< `events_` lacks none up to this id. Empty before the first read.
   bool has_read_all_{false};
   bool has_read_most_{false};
   std::map<AggregateKey, std::int64_t> last_leased_;

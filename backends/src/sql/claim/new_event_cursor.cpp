@@ -23,6 +23,8 @@ constexpr Pacing kSweepPacing{10, Duration{0}, std::chrono::seconds{60}};
 /// After a sweep that finds an event, the pause is halved this many times. Each sweep that finds none undoes one
 /// halving.
 constexpr int kPauseHalvingsAfterHit = 4;
+/// Where ids come in order, the cursor also moves past so few rows of other routes, which each claim would read again.
+constexpr std::size_t kFewForeignRows = 64;
 constexpr std::size_t kMaxSettledEventHints = 10000;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
@@ -32,13 +34,21 @@ void NewEventCursor::start_over() noexcept {
   cursor_id_ = sweep_position_id_ = 0;
   sweep_skipped_rows_ = sweep_rows_since_pause_ = 0;
   sweep_paused_until_ = Timestamp{};
+  only_foreign_since_ = Timestamp::max();
   is_running_requested_sweep_ = has_sweep_found_event_ = false;
   settled_event_hints_.clear();
 }
 
 std::optional<Duration> NewEventCursor::sweep_due_in(Timestamp now) const noexcept {
   if (!may_rows_have_changed_ || !engaged()) return std::nullopt;
-  return std::clamp(sweep_paused_until_ - now, Duration{0}, kSweepPacing.longest);
+  return std::clamp(end_of_pause() - now, Duration{0}, kSweepPacing.longest);
+}
+
+Timestamp NewEventCursor::end_of_pause() const noexcept {
+  if (only_foreign_since_ > swept_at_) return sweep_paused_until_;
+  const Duration so_far = swept_at_ - only_foreign_since_;
+  const Duration rest = are_ids_in_order_ && so_far > Duration{0} ? kSweepPacing.longest : 2 * so_far;
+  return std::max(sweep_paused_until_, swept_at_ + std::min(rest, kSweepPacing.longest));
 }
 
 void NewEventCursor::on_event_settled(std::int64_t event_id) {
@@ -57,6 +67,7 @@ bool NewEventCursor::take(RowScanner& rows, Timestamp now, std::size_t most) {
   // A clock that was set back must not prolong the pause.
   const bool set_back = now < std::exchange(last_claim_time_, now) - std::chrono::seconds{1};
   if (set_back) sweep_paused_until_ = Timestamp{};
+  if (set_back || is_sweep_requested_) only_foreign_since_ = Timestamp::max();
   if (cursor_id_ != 0) most -= claim_hinted_aggregates(rows, most);
   if (sweep_position_id_ == 0 && std::exchange(is_sweep_requested_, false)) {
     sweep_paused_until_ = Timestamp{};
@@ -73,7 +84,12 @@ void NewEventCursor::claim_after_cursor(RowScanner& rows, Timestamp now, std::si
   if (cursor_id_ == 0) may_rows_have_changed_ = false;
   const Walk walk = rows.walk(cursor_id_, kNoEnd, most);
   did_tail_fill_claim_ = walk.taken == most;
-  if (walk.walked < kQuantum) return;
+  if (walk.walked < kQuantum) {
+    const bool are_foreign = walk.foreign >= kFewForeignRows && walk.foreign == walk.walked && walk.taken == 0;
+    if (are_ids_in_order_ && engaged() && are_foreign) cursor_id_ = walk.last_id;
+    return;
+  }
+  only_foreign_since_ = Timestamp::max();
   if (std::exchange(cursor_id_, walk.last_id) == 0) swept_at_ = now;
   // While the tail passes over rows, a sweep yields to it, but not beyond its longest pause.
   const Timestamp yields_until = now + kSweepPacing.pause_after(kAssumedScanTimePerRow * static_cast<int>(walk.walked));
@@ -84,7 +100,7 @@ void NewEventCursor::claim_after_cursor(RowScanner& rows, Timestamp now, std::si
 // Does the next walk of the sweep, and returns how many events it has claimed. During a pause no sweep begins, but one
 // that is under way goes on unless the tail has enough events to fill the claims.
 std::size_t NewEventCursor::sweep(RowScanner& rows, Timestamp now, std::size_t most) {
-  const bool resting = now < sweep_paused_until_;
+  const bool resting = now < end_of_pause();
   const bool midway = sweep_position_id_ != 0;
   if (most == 0 || (resting && (did_tail_fill_claim_ || !midway))) {
     has_more_rows_ = has_more_rows_ || midway;
@@ -93,6 +109,8 @@ std::size_t NewEventCursor::sweep(RowScanner& rows, Timestamp now, std::size_t m
   if (!midway) may_rows_have_changed_ = false;
   const Walk walk = rows.walk(sweep_position_id_, cursor_id_, most);
   swept_at_ = now;
+  if (!midway) only_foreign_since_ = std::min(only_foreign_since_, now);
+  if (walk.taken != 0 || walk.foreign < walk.walked) only_foreign_since_ = Timestamp::max();
   has_sweep_found_event_ = has_sweep_found_event_ || walk.taken != 0;
   sweep_position_id_ = walk.last_id;
   sweep_skipped_rows_ += walk.walked;

@@ -25,6 +25,10 @@ namespace waybill::backends {
 /// and otherwise at its end. A sweep that finds an event shortens the next few pauses, because an aggregate whose
 /// events alternate between workers needs a sweep for each event. When few blocked rows are left, the cursor is
 /// dropped.
+///
+/// The backlog of another route holds nothing for this one, unless an event is committed late or given back there. That
+/// gets less likely with time, so a sweep that meets no other rows also pauses in proportion to how long that has been
+/// so.
 class NewEventCursor {
  public:
   static constexpr std::size_t kQuantum = 1000;  ///< The most blocked rows that a walk skips: about 3 ms of work.
@@ -34,6 +38,7 @@ class NewEventCursor {
     std::size_t walked{0};    ///< How many blocked rows were skipped.
     std::int64_t last_id{0};  ///< The id at which the walk stopped.
     std::size_t taken{0};
+    std::size_t foreign{0};  ///< How many of the skipped rows are those of other routes.
   };
 
   /// The scans that each store implements. When a claim's bytes are spent, all of `most` count as taken.
@@ -47,6 +52,8 @@ class NewEventCursor {
     virtual std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) = 0;
   };
 
+  /// Says that the store has one writer at a time, so that only an id which the writer chooses can be committed late.
+  void expect_ids_in_order() noexcept { are_ids_in_order_ = true; }
   /// Claims at most `most` events. Returns true if it stopped before it had seen all rows.
   [[nodiscard]] bool take(RowScanner& rows, Timestamp now, std::size_t most);
   /// Returns whether the cursor is set. The caller should then report settled events with on_event_settled().
@@ -57,6 +64,10 @@ class NewEventCursor {
   void resume_at(std::int64_t place) noexcept { resume_id_ = place; }
   /// Reports that the event was settled, so the next event of its aggregate may be claimable before the cursor.
   void on_event_settled(std::int64_t event_id);
+  /// Reports the same where no order holds. The event may have been given back.
+  void note_settled(std::int64_t event_id) noexcept {
+    if (event_id <= cursor_id_) only_foreign_since_ = Timestamp::max();
+  }
   /// Drops the cursor, because an earlier row may have become claimable, as after a requeue.
   void start_over() noexcept;
   /// A cheaper start_over() for frequent causes: the cursor stays, and sweeps follow each other without a pause until
@@ -72,6 +83,7 @@ class NewEventCursor {
   std::size_t sweep(RowScanner& rows, Timestamp now, std::size_t most);
   void end_sweep(Timestamp now);
   void pause_sweep(Timestamp now);
+  [[nodiscard]] Timestamp end_of_pause() const noexcept;
   void claim_after_cursor(RowScanner& rows, Timestamp now, std::size_t most);
 
   std::int64_t cursor_id_{0};  ///< It is 0 while the cursor is not set.
@@ -81,6 +93,9 @@ class NewEventCursor {
   std::size_t sweep_rows_since_pause_{0};  ///< The skipped rows that determine the length of the next pause.
   Timestamp sweep_paused_until_{};
   Timestamp swept_at_{};  ///< The time of the last part of a sweep, or at which the cursor was set.
+  /// Since then the cursor has stood, and sweeps have met only other routes' rows. It is the maximum until one does.
+  Timestamp only_foreign_since_{Timestamp::max()};
+  bool are_ids_in_order_{false};
   Timestamp last_claim_time_{};
   bool did_tail_fill_claim_{false};                ///< In the last take(), the tail filled all the room left.
   std::vector<std::int64_t> settled_event_hints_;  ///< The hints that are still to be followed.

@@ -54,13 +54,14 @@ ClaimScanner::ClaimScanner(Connection& connection, backends::Table& table, bool 
 
 void ClaimScanner::start_over() noexcept {
   ClaimPasses::start_over();
+  order_check_.start_over();
   highest_claimed_new_id_ = 0;
   full_scan_pacer_.make_due();
 }
 
 ClaimResult ClaimScanner::claim(const ClaimRequest& request, ClaimIndexFront front) {
   candidate_reader_.begin_claim(std::move(front), request.partitions);
-  order_check_.begin_claim(request.dead_head);
+  order_check_.begin_claim(request, connection_.now());
   exhausted_aggregates_.clear();
   has_missed_newly_due_ = false;
   aggregate_by_hint_id_.clear();
@@ -234,6 +235,7 @@ std::size_t ClaimScanner::claim_new_candidates(const Candidates& fresh) {
 ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, std::size_t most) {
   Walk walk;
   walk.last_id = after;
+  foreign_count_ = 0;
   for (std::size_t page = 0; walk.taken < most && walk.walked < kQuantum && !walk.at_end;) {
     page = next_candidate_page_size(page, most, walk.walked);
     const Candidates candidates = candidate_reader_.read_new_events(walk.last_id, until, page);
@@ -244,6 +246,7 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
     }
     walk.taken += counts.claimed;
     walk.walked += counts.skipped;
+    walk.foreign = foreign_count_;
     walk.at_end = counts.examined == candidates.size() && candidates.size() < page;
     if (counts.examined > 0) walk.last_id = candidates[counts.examined - 1].id;
   }
@@ -257,11 +260,15 @@ std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64
   if (!aggregate || exhausted_aggregates_.contains(*aggregate)) return 0;
   const std::size_t fit = count_fitting_byte_budget(most);
   // If the aggregate may begin with many scheduled events, the search begins at the settled one.
-  const std::int64_t from = holding_.reads_by_state() ? hints.back() : 0;
-  Candidates run = candidate_reader_.read_due_of_aggregate(*aggregate, from, until, most);
-  if (!takes_new_)
-    run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due_at; }), run.end());
-  const std::size_t taken = claim_candidates(run, most, 0).claimed;
+  const auto claim_from = [&](std::int64_t first) {
+    Candidates run = candidate_reader_.read_due_of_aggregate(*aggregate, first, until, most);
+    if (!takes_new_)
+      run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due_at; }), run.end());
+    return claim_candidates(run, most, 0).claimed;
+  };
+  std::size_t taken = claim_from(holding_.reads_by_state() ? hints.back() : 0);
+  // Among scheduled events, the next to go may be anywhere.
+  if (const auto next = order_check_.next_among_scheduled(*aggregate); next && taken == 0) taken = claim_from(*next);
   if (budget_.pass().spent() || taken == fit) return most;
   exhausted_aggregates_.insert(*aggregate);
   return taken;
@@ -289,8 +296,9 @@ ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& c
   CandidateCounts counts;
   while (counts.examined < candidates.size() && chosen.size() < most && passed + counts.skipped < kQuantum) {
     const Candidate& one = candidates[counts.examined++];
-    const bool open = one.is_in_own_partitions && !is_passed(one.id) &&
-                      accepts(request_->routes, one.publish_channel, one.topic) &&
+    const bool is_ours = accepts(request_->routes, one.publish_channel, one.topic);
+    foreign_count_ += is_ours ? 0 : 1;
+    const bool open = is_ours && one.is_in_own_partitions && !is_passed(one.id) &&
                       quota_.allows(one.publish_channel, one.topic, one.event_type, one.routing_key);
     const auto was_overtaken = [&] {
       return !are_retries && one.due_at && holding_.was_overtaken(one.aggregate.first, one.aggregate.second, one.id);

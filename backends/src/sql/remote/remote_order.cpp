@@ -13,8 +13,11 @@
 
 namespace waybill::remote {
 
-void AggregateOrderCheck::begin_claim(DeadHead dead_head) {
-  dead_head_blocks_ = dead_head == DeadHead::block;
+using backends::Hold;
+
+void AggregateOrderCheck::begin_claim(const ClaimRequest& request, Timestamp now) {
+  scheduled_order_.begin_claim(request, now);
+  dead_head_blocks_ = request.dead_head == DeadHead::block;
   claimed_ids_by_aggregate_.clear();
 }
 
@@ -46,11 +49,41 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
       prefix.length += taken->second.size();
   for (auto& [type, prefixes] : by_type) read_prefixes_in_one_query(prefixes);
+  put_prefixes_in_order();
+}
+
+void AggregateOrderCheck::put_prefixes_in_order() {
+  const auto is_taken = [&](const Candidate::AggregateKey& aggregate, std::int64_t id) {
+    const auto taken = claimed_ids_by_aggregate_.find(aggregate);
+    return taken != claimed_ids_by_aggregate_.end() && taken->second.contains(id);
+  };
+  std::map<Candidate::AggregateKey, std::vector<std::int64_t>> with_scheduled;
   for (auto& [aggregate, prefix] : unfinished_prefixes_) {
-    std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
-    if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
-      std::erase_if(prefix.ids, [&](std::int64_t id) { return taken->second.contains(id); });
+    holding_.sort_by_id(prefix.events);
+    for (const OrderKey& event : prefix.events) {
+      if (is_taken(aggregate, event.id)) continue;
+      prefix.begins_with_scheduled = event.is_scheduled && prefix.ids.empty();
+      if (event.is_scheduled) break;
+      prefix.ids.push_back(event.id);
+    }
+    if (prefix.begins_with_scheduled) with_scheduled.try_emplace(aggregate);
   }
+  scheduled_order_.read(with_scheduled);
+  for (auto& [aggregate, ids] : with_scheduled) {
+    std::erase_if(ids, [&, &own = aggregate](std::int64_t id) { return is_taken(own, id); });
+    keep_rising(ids, id_before_);
+    // The ids must rise from those that the claim has taken, too.
+    if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
+      if (!ids.empty() && id_before_(ids.front(), std::ranges::max(taken->second, id_before_))) ids.clear();
+    unfinished_prefixes_.at(aggregate).ids = std::move(ids);
+  }
+}
+
+std::optional<std::int64_t> AggregateOrderCheck::next_among_scheduled(const Candidate::AggregateKey& aggregate) const {
+  const auto found = unfinished_prefixes_.find(aggregate);
+  if (found == unfinished_prefixes_.end() || !found->second.begins_with_scheduled) return std::nullopt;
+  const UnfinishedPrefix& prefix = found->second;
+  return prefix.next_index < prefix.ids.size() ? std::optional(prefix.ids[prefix.next_index]) : std::nullopt;
 }
 
 // Reads the prefixes of several aggregates of one type. The query `unsettled` returns the aggregate_id and the id of
@@ -67,7 +100,7 @@ void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggrega
   for (PrefixesByAggregate::value_type* one : prefixes) {
     most += one->second.length + kScheduledPerAggregate;
     last = std::max(last, one->second.last_candidate_id, id_before_);
-    one->second.ids.clear();
+    one->second.events.clear();
     by_id.emplace(one->first.second, &one->second);
   }
   Statement& query = statements_.named_list("unsettled", by_id.size()).add(prefixes.front()->first.first);
@@ -75,10 +108,10 @@ void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggrega
   std::size_t count = 0;
   std::size_t scheduled = 0;
   for (const Query row(query); row->next(); ++count)
-    if (row->integer(2) == 0)
+    if (const Hold hold = backends::hold_of(*row, 2); hold == Hold::none)
       ++scheduled;
     else if (const auto found = by_id.find(row->text(0)); found != by_id.end())
-      found->second->ids.push_back(row->integer(1));
+      found->second->events.push_back({.id = row->integer(1), .is_scheduled = hold == Hold::due});
   if (count < most) return;
   // Nobody knows how many more the limit has hidden.
   if (scheduled > count / 2) holding_.count_passed(holding_.most_passed());
@@ -94,10 +127,11 @@ auto AggregateOrderCheck::read_prefixes_by_state(std::span<PrefixesByAggregate::
   if (!holding_.reads_by_state()) return prefixes;
   const auto is_unknown = [&](PrefixesByAggregate::value_type* one) {
     auto& [aggregate, prefix] = *one;
-    const std::vector<std::int64_t>* ids = holding_.of(aggregate.first, aggregate.second, prefix.last_candidate_id);
-    if (ids != nullptr)
-      prefix.ids.assign(ids->begin(), std::upper_bound(ids->begin(), ids->end(), prefix.last_candidate_id, id_before_));
-    return ids == nullptr;
+    const std::vector<OrderKey>* events = holding_.of(aggregate.first, aggregate.second, prefix.last_candidate_id);
+    if (events != nullptr)
+      prefix.events.assign(events->begin(),
+                           std::ranges::upper_bound(*events, prefix.last_candidate_id, id_before_, &OrderKey::id));
+    return events == nullptr;
   };
   return {prefixes.begin(), std::partition(prefixes.begin(), prefixes.end(), is_unknown)};
 }
@@ -116,9 +150,11 @@ void AggregateOrderCheck::read_one_aggregate_prefix(const Candidate::AggregateKe
   add_part(dead_head_blocks_);  // Failed events, and then those in progress and the pending ones.
   add_part();
   add_part();
-  prefix.ids = integers(query);
-  std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
-  if (prefix.ids.size() > prefix.length) prefix.ids.resize(prefix.length);
+  prefix.events = rows_of(query, [](const Statement& row) {
+    return OrderKey{.id = row.integer(0), .is_scheduled = backends::hold_of(row, 1) == Hold::due};
+  });
+  holding_.sort_by_id(prefix.events);
+  if (prefix.events.size() > prefix.length) prefix.events.resize(prefix.length);
 }
 
 // Returns the remembered blockers of the candidates' aggregates that still block. One that this claim has taken does
@@ -134,7 +170,8 @@ std::unordered_set<std::int64_t> AggregateOrderCheck::unresolved_blockers(const 
   std::unordered_set<std::int64_t> unresolved;
   if (ids.empty()) return unresolved;
   Statement& query = statements_.named_list("unsettled_rows", ids.size()).add_list(ids).add(dead_head_blocks_);
-  for (const Query row(query); row->next();) unresolved.insert(row->integer(0));
+  for (const Query row(query); row->next();)
+    if (backends::hold_of(*row, 1) != Hold::due) unresolved.insert(row->integer(0));
   return unresolved;
 }
 
@@ -148,6 +185,7 @@ bool AggregateOrderCheck::may_claim(const Candidate& one, bool open) {
     ++prefix.next_index;
     return true;
   }
+  if (prefix.begins_with_scheduled) return false;
   if (blocker_id_by_aggregate_.size() == kMostBlockers) blocker_id_by_aggregate_.clear();
   blocker_id_by_aggregate_[one.aggregate] = prefix.ids[prefix.next_index];
   return false;

@@ -43,7 +43,14 @@ class StoredWaits : public WaitRows {
   static ExpiredLease read_lease(const Statement& row) {
     const auto small = [&](int column) { return static_cast<std::int32_t>(row.integer(column)); };
     const auto text = [&](int column) { return std::string(row.text(column)); };
-    return {Token{row.integer(0), small(1), text(2)}, text(3), small(4), small(5), text(6), row.optional_text(7)};
+    return {Token{row.integer(0), small(1), text(2)},
+            text(3),
+            small(4),
+            small(5),
+            text(6),
+            row.optional_text(7),
+            row.is_null(8) ? std::optional(row.time(9)) : std::nullopt,
+            row.integer(10) != 0};
   }
 
  private:

@@ -39,7 +39,7 @@ bool guard_holds(const DeliveryState& state, const BorrowedInput& input) {
   if (row.fenced && (state.version != input.version || owner != input.owner)) return false;
   if (input.command == Command::claim || input.command == Command::complete)
     return is_claimable(state, input.now) && state.version < std::numeric_limits<std::int32_t>::max();
-  if (input.command == Command::expire) return state.lock_until.has_value() && *state.lock_until <= input.now;
+  if (input.command == Command::expire) return state.lock_until.value_or(input.now) <= input.now;
   return true;
 }
 
@@ -171,6 +171,8 @@ bool apply(Event& event, const EventChange& change, Timestamp now) {
   switch (change.kind) {
     case EventChange::Kind::requeue:
     case EventChange::Kind::reschedule:
+      // With a new due time, an event that no relay has claimed would look scheduled, and go behind its followers.
+      if (!event.last_publish_time && !is_scheduled(event)) event.last_publish_time = now;
       return stamp(event, reschedule(event, now), now);
     case EventChange::Kind::cancel:
       return stamp(event, run_command(event, {.command = Command::cancel, .now = now, .reason = change.reason}), now);

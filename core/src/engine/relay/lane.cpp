@@ -537,6 +537,10 @@ void Lane::settle(EndedEvents& ended, Timestamp zero, PendingSettlements& done) 
     if (std::exchange(outcome.kind, cost.counts_as) != cost.counts_as) outcome.maybe_all = false;
     add_settlement(ended, at, cost, zero, done);
     if (const std::optional<Timestamp> due = done.settlements.back().next_retry_time) route_.gate->end_rest_by(*due);
+    if (const Settlement& last = done.settlements.back();
+        last.command != Command::succeed &&
+        (last.command != Command::release || last.next_retry_time != event.next_retry_time))
+      done.overwritten_due_times.add(event);
     if (done.on_settlement) done.on_settlement(event, done.settlements.back(), zero + ended.times[at].ended_at);
   }
   for (const std::size_t at : ended.superseded_indexes) done.event_infos[first + at].is_superseded = true;
@@ -613,7 +617,8 @@ void Lane::report_metrics(const EndedEvents& ended, Timestamp zero) const {
     const Outcome::Kind kind = ended.outcomes[first].kind;
     const std::string& type = events[first].event_type;
     for (; at < events.size() && ended.outcomes[at].kind == kind && events[at].event_type == type; ++at)
-      if (kind == Outcome::Kind::delivered) ages.push_back(zero + ended.times[at].ended_at - events[at].create_time);
+      if (kind == Outcome::Kind::delivered)
+        ages.push_back(zero + ended.times[at].ended_at - stored_due_time(events[at]).value_or(events[at].create_time));
     if (const char* counter = metric_name_of(kind)) telemetry.count(counter, {route_.name, type}, at - first);
   }
   if (!ages.empty()) telemetry.observe("event_age_at_delivery_seconds", {route_.name}, ages);

@@ -1,6 +1,7 @@
 #pragma once
 // A settlement is the change to record in the store for one outcome: success, a retry, a dead event, or a release.
 
+#include "engine/store/due_times.hpp"
 #include "waybill/relay.hpp"
 
 namespace waybill {
@@ -18,6 +19,7 @@ struct PendingSettlements {
   std::vector<Settlement> settlements{};
   std::vector<EventInfo> event_infos{};  ///< There is one for each settlement.
   StepResult counts{};                   ///< Only delivered, retried, rejected and released are set.
+  DueTimes overwritten_due_times{};
   /// If set, it is called with events that took about equally long, their outcomes, when they ended, and that length.
   std::function<void(std::span<const Event>, std::span<const Outcome>, Timestamp, Duration)> observer{};
   /// If set, it is called with each event whose delivery has ended, its settlement, and when it ended.

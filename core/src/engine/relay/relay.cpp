@@ -92,6 +92,7 @@ class Relay::Impl {
   void settle(PendingSettlements& outcomes, StepResult& result);
   void retry_locked_settlements(StepResult& result);
   void schedule_locked_retry(StepResult& result) const;
+  void spare_young_unleased_rows(std::vector<ExpiredLease>& leases, Timestamp now);
   void apply_settle_statuses(PendingSettlements& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
   [[nodiscard]] StepResult finalize_step_result(StepResult result);
   void log(LogLevel level, const std::string& line) const;
@@ -112,6 +113,8 @@ class Relay::Impl {
   /// idle.
   bool has_slow_events_{false};
   std::optional<Timestamp> next_lease_recovery_at_;
+  /// When each row in progress without a lease was first seen, by its id and the time of its last change.
+  std::map<std::pair<std::int64_t, Timestamp>, Timestamp> unleased_rows_;
   Timestamp last_store_time_{};
   UndeliveredLog undelivered_log_;
   AgeLimit age_limit_{traits_};
@@ -259,6 +262,7 @@ void Relay::Impl::settle_claim_and_dispatch(StepResult& result) {
 void Relay::Impl::queue_for_settlement(PendingSettlements done) {
   add_step_counts(unreported_counts_, done.counts);
   drop_superseded(done);
+  done.overwritten_due_times.save(repository_);
   if (unsettled_.settlements.empty()) {
     unsettled_ = std::move(done);
   } else {
@@ -374,8 +378,9 @@ void Relay::Impl::schedule_locked_retry(StepResult& result) const {
 void Relay::Impl::recover_expired_leases(Timestamp now, StepResult& result) {
   const bool stepped_back = next_lease_recovery_at_ && *next_lease_recovery_at_ - now > options_.recovery_interval;
   if (next_lease_recovery_at_ && now < *next_lease_recovery_at_ && !stepped_back) return;
-  const std::vector<ExpiredLease> leases = repository_.expired(options_.recovery_limit);
+  std::vector<ExpiredLease> leases = repository_.expired(options_.recovery_limit);
   next_lease_recovery_at_ = now + options_.recovery_interval;
+  spare_young_unleased_rows(leases, now);
   if (leases.size() == options_.recovery_limit) next_lease_recovery_at_ = now;  // there are more
   if (leases.empty()) return;
   // Some of the leases may be ours, and an outcome that is known saves a repetition.
@@ -390,7 +395,28 @@ void Relay::Impl::recover_expired_leases(Timestamp now, StepResult& result) {
     if (route != nullptr) limit = std::min(limit, attempt_limit(*route, traits_, lease.token.id, limit));
     settle_expired_lease(lease, route, options_, now, expiries);
   }
+  if (std::ranges::any_of(leases, [](const ExpiredLease& lease) { return lease.has_due_time; })) {
+    EventFilter filter;
+    filter.ids.emplace();
+    for (const ExpiredLease& lease : leases) filter.ids->push_back(lease.token.id);
+    for (const Event& event : repository_.query(filter, {leases.size(), false, {}, false}))
+      expiries.overwritten_due_times.add(event);
+    expiries.overwritten_due_times.save(repository_);
+  }
   settle(expiries, result);
+}
+
+// Another program may set a row in progress without a lease. It then has one lease from the row's last change. That
+// time may be a local one and hours ahead, so it counts no later than when this relay first saw the row.
+void Relay::Impl::spare_young_unleased_rows(std::vector<ExpiredLease>& leases, Timestamp now) {
+  const auto known = std::exchange(unleased_rows_, {});
+  std::erase_if(leases, [&](const ExpiredLease& lease) {
+    if (!lease.unleased_since) return false;
+    const std::pair key(lease.token.id, *lease.unleased_since);
+    const Timestamp seen = known.contains(key) ? std::min(known.at(key), now) : now;
+    unleased_rows_.emplace(key, seen);
+    return now - std::min(seen, key.second) < options_.claim.lease;
+  });
 }
 
 std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, StepResult& result) {

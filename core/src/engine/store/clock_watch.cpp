@@ -105,6 +105,8 @@ bool ClockWatch::extend_leases_after_step(WaitRows& rows, const ClockReading& cl
 
 void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool checks_samples) {
   std::size_t restarted = 0;
+  if (is_first_check_) restarted = restart_future_waits(rows, rows.read(Status::pending, now, {}, kWaitsPerPage), now);
+  is_first_check_ = false;
   for (WaitScanProgress& round : status_scans_)
     if (checks_samples && round.full_scans_left == 0) restarted += check_sampled_waits(rows, round, now);
   // One wait from the future suggests that there are more, so all of them are read.

@@ -15,17 +15,6 @@ namespace waybill {
 
 [[nodiscard]] inline EventFilter finished_events() { return events_with({Status::succeeded, Status::cancelled}); }
 
-/// Returns whether the event's first attempt has a time of its own, and has not ended. An attempt overwrites that time.
-[[nodiscard]] inline bool awaits_first_time(const Event& event) {
-  const bool is_first = event.publish_status == Status::in_progress ? event.version == 1 : !event.last_publish_time;
-  return is_first && event.retry_count == 0 && event.next_retry_time > event.create_time;
-}
-
-/// Returns the time from which an unfinished event's age runs.
-[[nodiscard]] inline Timestamp waiting_since(const Event& event) {
-  return awaits_first_time(event) ? event.next_retry_time.value_or(event.create_time) : event.create_time;
-}
-
 /// Passes the events of a page of any size to `visit`, without their payloads, until that returns false. They are read
 /// in small parts, each by `query(part)`.
 template <class Visit, class Query>

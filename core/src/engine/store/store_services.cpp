@@ -9,7 +9,6 @@
 
 #include "core/internal/ages.hpp"
 #include "core/internal/notes.hpp"
-#include "core/internal/saved_routes.hpp"
 #include "core/internal/sorting.hpp"
 #include "engine/store/queries.hpp"
 #include "waybill/store_logic.hpp"

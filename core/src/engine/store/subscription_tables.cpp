@@ -1,12 +1,41 @@
-// Default implementations of the methods of ISubscriptionTables that serve many subscriptions with one call. They
-// mostly loop over the methods for one subscription; a store overrides them to save round trips.
+// Default implementations of methods of ISubscriptionTables. Most serve many subscriptions with one call, by a loop
+// over the methods for one; a store overrides them to save round trips.
 
 #include "waybill/subscription_tables.hpp"
 
 #include <algorithm>
 #include <numeric>
 
+#include "core/internal/sorting.hpp"
+#include "waybill/lifecycle.hpp"
+
 namespace waybill {
+
+auto ISubscriptionTables::timed_after(const PendingPlace& place, std::size_t limit) -> std::vector<Timed> {
+  EventFilter pending;
+  pending.statuses = {Status::pending};
+  std::vector<Event> first;
+  Page page{1000, false, std::nullopt, false};
+  for (bool more = true; more;) {
+    std::vector<Event> read = events(pending, page);
+    more = read.size() == page.limit;
+    if (more) page.after_id = read.back().id;
+    for (Event& event : read)
+      if (event.next_retry_time > place.due ||
+          (place.after && event.next_retry_time == place.due && is_before(*place.after, event.id)))
+        first.push_back(std::move(event));
+    sort_items(first, [](const Event& a, const Event& b) { return a.next_retry_time < b.next_retry_time; });
+    first.resize(std::min(first.size(), limit));
+  }
+  std::vector<Timed> found;
+  for (const Event& event : first) {
+    const std::vector<Mark> mark = marks({&event.id, 1});
+    found.push_back({event.id, event.next_retry_time.value_or(Timestamp{}),
+                     !mark.empty() && is_offered(mark.front().takers, event, has_fixed_create_time()),
+                     is_scheduled(event)});
+  }
+  return found;
+}
 
 auto ISubscriptionTables::states(IdList subscriptions) -> BySubscription<std::string> {
   BySubscription<std::string> found;

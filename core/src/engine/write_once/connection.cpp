@@ -109,7 +109,8 @@ bool Connection::is_store_claim_safe(const ClaimRequest& request) const {
 // recently found too many blocked events at the front of the queue, or too many outcomes wait for locked rows.
 bool Connection::must_claim_rows(Timestamp time) const {
   const auto is_locked = [](const auto& one) { return one.second.is_delivered_and_locked; };
-  return shared_->must_claim_rows() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod) ||
+  return shared_->must_claim_rows() || is_idle_since_blocked_ ||
+         is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod) ||
          std::ranges::count_if(active_work_.in_flight_events, is_locked) >= kMaxLockedRows;
 }
 
@@ -190,6 +191,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   ExchangeResult result;
   try {
     result = settlements.empty() ? ExchangeResult{{}, inner_->claim(request)} : inner_->exchange(settlements, request);
+    is_idle_since_blocked_ = is_idle_since_blocked_ && result.claimed.events.empty();
     finish_delivered(delivered, result.claimed);
   } catch (...) {
     end_claim();
@@ -307,7 +309,10 @@ ClaimResult Connection::choose_new_events(const ClaimRequest& request, Partition
   ChosenEvents choice = must_claim_rows(time) ? ChosenEvents{.should_wait = true}
                                               : shared_->queue.choose(*inner_, request, listed, active_work_, time);
   has_read_store = has_read_store || choice.has_refreshed_list;
-  if (choice.head_of_line_blocked) head_of_line_blocked_at_ = time;
+  if (choice.head_of_line_blocked) {
+    head_of_line_blocked_at_ = time;
+    is_idle_since_blocked_ = true;
+  }
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
   for (Event& event : choice.events) {
     const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), sent};

@@ -94,8 +94,9 @@ class Connection final : public ForwardingRepository {
   /// repeats the call, and the settlements that are listed here must not be applied a second time.
   std::unordered_map<std::int64_t, SettleStatus> unreturned_settle_results_;
   /// When this worker last found too many blocked events at the front of the queue. It then uses usual claims for
-  /// kClaimFallbackPeriod.
+  /// kClaimFallbackPeriod, and beyond that until they take an event: a new list would only read the blocked ones again.
   std::optional<Timestamp> head_of_line_blocked_at_;
+  bool is_idle_since_blocked_{false};
   std::optional<Timestamp> retry_or_delayed_claim_at_;
   bool took_retry_or_delayed_last_{false};  ///< The last claim took timed events, so new ones have the next turn.
   /// The values of Shared::takeover_count and ClaimRequest::full_scan that this connection has last acted on. A change

@@ -138,10 +138,11 @@ class NewEventQueue::QueuePass {
   }
   /// Returns whether most of the skipped events only wait for deliveries that should end soon.
   [[nodiscard]] bool has_mostly_skipped_brief_waits() const { return short_wait_skip_cost_ > total_skip_cost_ / 2; }
+  [[nodiscard]] bool has_waited_for_scheduled() const { return has_waited_for_scheduled_; }
   [[nodiscard]] std::int64_t last_skipped_id() const { return last_skipped_id_; }
   /// Returns whether this pass could take the event, whose id is higher than those of all skipped events.
   [[nodiscard]] bool is_event_eligible(const Event& row) {
-    Entry entry{row.id};
+    Entry entry{.id = row.id, .create_time = row.create_time};
     return is_new_event(row) && !active_work_.in_flight_events.contains(row.id) &&
            !must_skip(entry, to_skipped_event(row));
   }
@@ -177,6 +178,7 @@ class NewEventQueue::QueuePass {
       Event& row = *event++;
       if (is_final(row.publish_status)) continue;
       SkippedEvent keys = to_skipped_event(row);
+      entry.create_time = row.create_time;
       if (!row.deleted && !is_new_event(row)) {
         // The event was claimed or delayed since the list was made, so it is now a blocker.
         queue_.give_back(row.id, keys.keys);
@@ -200,7 +202,8 @@ class NewEventQueue::QueuePass {
   /// back the rest of its aggregate. An event is skipped if:
   /// - it is not "ours": it is deleted, outside the request's routes or partitions, or over its endpoint's quota;
   /// - a usual claim that is running might take it; or
-  /// - with ordering, an earlier event of its aggregate is in flight, was skipped in this pass, or is a blocker.
+  /// - with ordering, an earlier event of its aggregate is in flight, was skipped in this pass, or is a blocker, or
+  ///   one that was scheduled fell due before it was created.
   ///
   /// The wait counts as short if it is only for a running claim or for a delivery that has begun recently.
   bool must_skip(Entry& entry, const SkippedEvent& event) {
@@ -225,6 +228,11 @@ class NewEventQueue::QueuePass {
                                           is_expected_to_end_soon(claim->second, now_));
         barriers_.insert_or_assign(keys.aggregate_key, AggregateBarrier(id, is_short_wait));
         can_take = false;
+      } else if (const auto due = queue_.due_by_aggregate_.find(keys.aggregate_key);
+                 due != queue_.due_by_aggregate_.end() && due->second.id < id && due->second.due <= entry.create_time) {
+        barriers_.insert_or_assign(keys.aggregate_key, AggregateBarrier(id, false));
+        has_waited_for_scheduled_ = true;
+        can_take = false;
       }
     }
     if (can_take) return false;
@@ -248,6 +256,7 @@ class NewEventQueue::QueuePass {
   std::int64_t last_skipped_id_{0};
   std::size_t total_skip_cost_{0};
   std::size_t short_wait_skip_cost_{0};
+  bool has_waited_for_scheduled_{false};
 };
 
 // Reads a new list if one is wanted, and makes one pass over it. The pass ends in one of three ways:
@@ -268,8 +277,11 @@ ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& 
   choice.has_refreshed_list = !listed_at_ || wants_list;
   try {
     if (choice.has_refreshed_list) refresh_list(table, request, active_work, now);
-    for (; !scheduled_.empty() && scheduled_.back().due <= now; scheduled_.pop_back())
-      add_blocker(scheduled_.back().aggregate, scheduled_.back().id);
+    for (; !scheduled_.empty() && scheduled_.back().due <= now; scheduled_.pop_back()) {
+      ScheduledEvent& first =
+          due_by_aggregate_.try_emplace(scheduled_.back().aggregate, scheduled_.back()).first->second;
+      first.id = std::min(first.id, scheduled_.back().id);
+    }
     QueuePass queue_pass(*this, request, active_work, now);
     if (!is_list_incomplete_) queue_pass.run(table, choice);
     chosen_event_count_ += choice.events.size();
@@ -289,6 +301,8 @@ ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& 
       if (choice.head_of_line_blocked) skipped_keys_read_at_ = now + kClaimFallbackPeriod;
       choice.may_have_more = !choice.has_refreshed_list || is_list_truncated_ || choice.head_of_line_blocked;
     }
+    if (queue_pass.has_waited_for_scheduled() && choice.has_refreshed_list)
+      choice.head_of_line_blocked = choice.may_have_more = true;
   } catch (...) {
     discard_list();  // Events may have left the queue.
     throw;
@@ -376,6 +390,7 @@ void NewEventQueue::refresh_list(IWriteOnceTable& table, const ClaimRequest& req
   }
   blocker_id_by_aggregate_.clear();
   scheduled_.clear();
+  due_by_aggregate_.clear();
   for (const Blocker& one : found.blockers)
     if (const std::uint64_t aggregate = aggregate_hash(one.aggregate_type, one.aggregate_id); one.scheduled_for)
       scheduled_.push_back({*one.scheduled_for, aggregate, one.id});

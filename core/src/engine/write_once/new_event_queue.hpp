@@ -102,7 +102,8 @@ struct ChosenEvents {
 ///
 /// With ordering, choose() returns no event while an earlier event of its aggregate is in flight, is a blocker, or was
 /// skipped. Each choice skips a bounded number of events. Beyond that it reports head-of-line blocking, and the worker
-/// falls back on the store's own claim.
+/// falls back on the store's own claim. So it does for an event that was created after a scheduled one of its aggregate
+/// fell due, since only the whole aggregate tells which of the two goes first (aggregate_order.hpp).
 class NewEventQueue {
  public:
   /// Removes and returns events of the request's partitions and routes, in aggregate order if the request asks for
@@ -142,6 +143,7 @@ class NewEventQueue {
     /// The event was last skipped for a delivery that should end soon. What is known of it need not be refreshed,
     /// because its row is read when its turn comes.
     bool waits_for_brief_delivery{false};
+    Timestamp create_time{};  ///< It is set once the row has been read.
   };
   struct ScheduledEvent {
     Timestamp due;
@@ -164,7 +166,9 @@ class NewEventQueue {
   std::deque<Entry> entries_;
   /// For each aggregate, the lowest id that its later events must wait for.
   std::unordered_map<std::uint64_t, std::int64_t> blocker_id_by_aggregate_;
-  std::vector<ScheduledEvent> scheduled_;  ///< They become blockers when they are due. The last one is the first.
+  std::vector<ScheduledEvent> scheduled_;  ///< Those that are not due yet. The last one is the first.
+  /// For each aggregate, the lowest id and the earliest time of its scheduled events that are due.
+  std::unordered_map<std::uint64_t, ScheduledEvent> due_by_aggregate_;
   std::optional<Timestamp> first_due_;
   std::optional<Timestamp> listed_at_;  ///< The time is empty when there is no list.
   /// When the rows of skipped events were last read. A time in the future says that usual claims deal with them until

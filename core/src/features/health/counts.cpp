@@ -7,7 +7,7 @@
 #include <map>
 
 #include "core/internal/store_services.hpp"
-#include "engine/store/queries.hpp"
+#include "engine/store/due_times.hpp"
 #include "features/health/holdups.hpp"
 #include "waybill/backlog_age.hpp"
 #include "waybill/subscriptions.hpp"
@@ -21,7 +21,7 @@ namespace {
 /// may be older. So the result is the earliest start of a wait in the sample, or `counted` if that is earlier and can't
 /// be the time of a scheduled event.
 std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, const std::vector<Event>& sample,
-                                              Timestamp now) {
+                                              const DueTimes& due_times, Timestamp now) {
   if (sample.empty()) return counted;
   // If the store has found that its writers use a time zone west of its own, it has shifted `counted` by the
   // difference. Recover that shift, so that it can be applied to the sample too.
@@ -37,12 +37,12 @@ std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, 
   // The smallest id may lie beyond the sample. Its time counts unless it may be that of a scheduled event.
   const auto is_timed = [](const Event& one) { return one.publish_status == Status::pending && one.next_retry_time; };
   const bool may_be_scheduled =
-      std::any_of(sample.begin(), sample.end(), awaits_first_time) ||
+      std::any_of(sample.begin(), sample.end(), [&](const Event& one) { return due_times.of(one).has_value(); }) ||
       static_cast<std::size_t>(std::count_if(sample.begin(), sample.end(), is_timed)) >= admin::kBacklogSampleSize;
   std::optional<Timestamp> oldest = may_be_scheduled ? std::nullopt : counted;
   for (const Event& event : sample) {
-    if (awaits_first_time(event) && !is_due(event, now)) continue;
-    const Timestamp since = std::min(waiting_since(event), Timestamp::max() - moved) + moved;
+    if (!event.last_publish_time && stored_due_time(event) > now) continue;
+    const Timestamp since = std::min(due_times.waiting_since(event), Timestamp::max() - moved) + moved;
     oldest = std::min(since, oldest.value_or(since));
   }
   return oldest;
@@ -53,11 +53,12 @@ std::vector<Event> correct_ages(IEventRepository& store, StoreCounts& counts) {
   std::vector<Event> sample;
   if (counts.backlog.depth() > 0) sample = store.sample_backlog(admin::kBacklogSampleSize);
   const Timestamp now = store.now();
-  counts.backlog.oldest = oldest_waiting_since(counts.backlog.oldest, sample, now);
+  const DueTimes due_times(store, sample);
+  counts.backlog.oldest = oldest_waiting_since(counts.backlog.oldest, sample, due_times, now);
   std::vector<Event> pending;
   std::copy_if(sample.begin(), sample.end(), std::back_inserter(pending),
                [](const Event& event) { return event.publish_status == Status::pending; });
-  counts.stats.oldest_pending = oldest_waiting_since(counts.stats.oldest_pending, pending, now);
+  counts.stats.oldest_pending = oldest_waiting_since(counts.stats.oldest_pending, pending, due_times, now);
   return sample;
 }
 
@@ -71,7 +72,8 @@ Backlog aged_backlog(IEventRepository& store) {
   Backlog backlog = store.backlog();
   if (backlog.depth() == 0) return backlog;
   const Timestamp now = store.now();
-  backlog.oldest = oldest_waiting_since(backlog.oldest, store.sample_backlog(admin::kBacklogSampleSize), now);
+  const std::vector<Event> sample = store.sample_backlog(admin::kBacklogSampleSize);
+  backlog.oldest = oldest_waiting_since(backlog.oldest, sample, DueTimes(store, sample), now);
   return backlog;
 }
 
@@ -129,7 +131,6 @@ StoreTotals totals_of(const StoreCounts& counts) {
   for (const SubscriptionStats& one : counts.subscriptions) {
     totals.backlog += one.waiting + one.retrying;
     totals.dead += one.dead;
-    totals.scheduled += one.scheduled;
   }
   return totals;
 }

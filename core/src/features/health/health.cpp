@@ -16,6 +16,7 @@
 #include "core/internal/wording.hpp"
 #include "engine/control/known_sources.hpp"
 #include "engine/flow/outage_note.hpp"
+#include "engine/store/due_times.hpp"
 #include "engine/store/queries.hpp"
 #include "features/health/holdups.hpp"
 #include "features/health/stalls.hpp"
@@ -95,12 +96,14 @@ void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health)
 
 /// Sets each route's oldest waiting event from the sample. No time is earlier than `oldest`, that of the whole backlog,
 /// which is already corrected for the writers' time zone.
-void find_oldest_events(admin::StoreInspector& inspector, Timestamp oldest, StoreHealth& health) {
+void find_oldest_events(IEventRepository& store, admin::StoreInspector& inspector, Timestamp oldest,
+                        StoreHealth& health) {
+  const DueTimes due_times(store, inspector.backlog_sample());
   for (const Event& event : inspector.backlog_sample()) {
     const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
-    if (at == health.routes.size() || (awaits_first_time(event) && !is_due(event, inspector.now()))) continue;
+    if (at == health.routes.size() || (!event.last_publish_time && stored_due_time(event) > inspector.now())) continue;
     DestinationHealth& route = health.routes[at];
-    const Timestamp since = std::max(waiting_since(event), oldest);
+    const Timestamp since = std::max(due_times.waiting_since(event), oldest);
     if (route.oldest && *route.oldest <= since) continue;
     route.oldest = since;
     route.oldest_event = event.event_no;
@@ -334,7 +337,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   if (!health.routes.empty()) {
     inspector.add_blockage_problems(health.routes, health.problems);
     add_not_due_problems(inspector, health);
-    if (counts.backlog.oldest) find_oldest_events(inspector, *counts.backlog.oldest, health);
+    if (counts.backlog.oldest) find_oldest_events(store, inspector, *counts.backlog.oldest, health);
   }
   add_subscription_blockages(store, inspector, health);
   add_suspect_destinations(store, now, health);

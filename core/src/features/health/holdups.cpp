@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "core/internal/aggregate_order.hpp"
 #include "core/internal/quoting.hpp"
 #include "core/internal/relay_list.hpp"
 #include "core/internal/saved_routes.hpp"
@@ -71,12 +72,23 @@ std::size_t max_aggregates_to_query(IEventRepository& store) {
   return table != nullptr && table->is_index_deferred() ? 0 : kMaxAggregatesQueried;
 }
 
-/// Keeps the events that precede `event` in its aggregate, by their ids.
-void keep_earlier_of_aggregate(const Event& event, std::vector<Event>& events) {
+/// Keeps those of the events that go before `event` in its aggregate, in their order.
+void keep_earlier_of_aggregate(const Event& event, Timestamp now, std::vector<Event>& events) {
   std::erase_if(events, [&](const Event& one) {
-    return one.id >= event.id || one.aggregate_id != event.aggregate_id || one.aggregate_type != event.aggregate_type;
+    return one.id == event.id || !same_aggregate(one, event) || !holds_aggregate(one, now);
   });
-  sort_items(events, [](const Event& a, const Event& b) { return a.id < b.id; });
+  std::vector<OrderKey> keys{order_key_of(event, DeadHead::block)};
+  for (const Event& one : events) keys.push_back(order_key_of(one, DeadHead::block));
+  sort_items(keys, [](const OrderKey& a, const OrderKey& b) { return a.id < b.id; });
+  std::map<std::int64_t, std::size_t> places;
+  for (const std::int64_t id : ids_in_order(keys)) places.emplace(id, places.size());
+  std::erase_if(events, [&](const Event& one) { return places.at(one.id) > places.at(event.id); });
+  sort_items(events, [&](const Event& a, const Event& b) { return places.at(a.id) < places.at(b.id); });
+}
+
+/// Returns whether the event waits for `head`, which is of its aggregate and is not scheduled.
+bool is_behind(const Event& event, const Event& head) {
+  return head.id < event.id || (is_scheduled(event) && head.create_time < event.next_retry_time);
 }
 
 /// A route that is known to be held back has its own explanation, and a rate may well be slower than one a minute.
@@ -185,7 +197,7 @@ std::optional<Timestamp> StoreInspector::stalled_since(const RouteState& route) 
     const bool is_claimed = event.publish_status == Status::in_progress;
     if (is_claimed && event.lock_until > now_) return std::nullopt;
     movement.last_move = std::max(movement.last_move, event.last_publish_time);
-    const Timestamp due = std::max(waiting_since(event), event.next_retry_time.value_or(Timestamp{}));
+    const Timestamp due = std::max(event.create_time, event.next_retry_time.value_or(Timestamp{}));
     if (!is_first || (oldest != nullptr && due >= movement.waiting_since) || (!is_claimed && is_blocker(event)))
       continue;
     oldest = &event;
@@ -274,8 +286,7 @@ bool StoreInspector::is_blocker(const Event& predecessor) const {
          holds_aggregate(predecessor, now_);
 }
 
-// Returns the first earlier event of the aggregate that is dead or not yet due, or else the first unfinished one. That
-// need not be the one in the way, because rows that a write-once relay has delivered still say pending.
+// Returns the first earlier event of the aggregate that is dead or not yet due, or else the first unfinished one.
 std::optional<Event> StoreInspector::predecessor_of(const Event& event, const RouteState& route) {
   if (route.ordering == Ordering::none) return std::nullopt;
   EventFilter filter = unfinished_events();
@@ -287,11 +298,14 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
     bool may_lack_some = false;
     if (route.dead_head == DeadHead::block) events = read_blocking_dead_events(may_lack_some);
     events.insert(events.end(), backlog_sample().begin(), backlog_sample().end());
-    keep_earlier_of_aggregate(event, events);
+    keep_earlier_of_aggregate(event, now_, events);
   } else {
     events = store_.query(filter, {kMaxEventsReadPerAggregate, false, {}, false});
-    events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
-                 events.end());
+    // The store knows the order of ids, which may be unsigned, or still be missing in an existing table.
+    if (std::ranges::none_of(events, [&](const Event& one) { return is_scheduled(one) && is_due(one, now_); }))
+      events.erase(std::ranges::find(events, event.id, &Event::id), events.end());
+    else
+      keep_earlier_of_aggregate(event, now_, events);
   }
   std::erase_if(events, [&](const Event& one) { return !holds_aggregate(one, now_); });
   if (events.empty()) return std::nullopt;
@@ -386,21 +400,24 @@ void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> de
     count_towards_problem(*std::move(holdup), destinations[static_cast<std::size_t>(route_of(event) - routes_.data())],
                           found);
   };
+  for (const Event& event : backlog_sample())
+    if (const Event*& waiting = aggregates[{event.aggregate_type, event.aggregate_id}].waiting; is_blocker(event))
+      waiting = waiting == nullptr ? &event : waiting;
   for (const Event& event : backlog_sample()) {
     const RouteState* route = route_of(event);
     Aggregate& state_of_aggregate = aggregates[{event.aggregate_type, event.aggregate_id}];
-    if (state_of_aggregate.waiting == nullptr && is_blocker(event)) state_of_aggregate.waiting = &event;
     if (route == nullptr || is_blocker(event) || !holds_aggregate(event, now_)) continue;
     if (event.publish_status == Status::in_progress) {
       if (event.lock_until > now_) count(event, explain_lease(event));  // Any relay takes back one that has run out.
       continue;
     }
-    const bool is_behind_dead = state_of_aggregate.dead != nullptr && state_of_aggregate.dead->id < event.id &&
-                                is_blocked_by_dead_events(*route);
-    const Event* head = is_behind_dead                           ? state_of_aggregate.dead
-                        : route->ordering == Ordering::aggregate ? state_of_aggregate.waiting
-                                                                 : nullptr;
-    state_of_aggregate.is_counted = state_of_aggregate.is_counted || head != nullptr;
+    const auto [dead_one, waiting, is_counted] = state_of_aggregate;
+    const bool is_behind_dead = dead_one != nullptr && is_behind(event, *dead_one) && is_blocked_by_dead_events(*route);
+    // The sample is in the store's order, which an existing table's rows may not have ids to tell.
+    const bool is_behind_waiting = waiting != nullptr && route->ordering == Ordering::aggregate &&
+                                   (waiting < &event || (is_scheduled(event) && is_behind(event, *waiting)));
+    const Event* head = is_behind_dead ? dead_one : is_behind_waiting ? waiting : nullptr;
+    state_of_aggregate.is_counted = is_counted || head != nullptr;
     count(event, head != nullptr ? explain_ordering_wait(*head) : explain_partition(event, *route));
   }
   // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.

@@ -6,7 +6,8 @@
 // - its "held" deliveries, which are those that have failed or must wait.
 //
 // A success leaves no row, so a delivery that was given and is neither queued nor held has arrived. An event without a
-// mark of its own is not fanned out yet, and the subscriptions' filters say who will get it.
+// mark of its own is not fanned out yet, and the subscriptions' filters say who will get it. One that is scheduled
+// for later has no deliveries yet.
 
 #include "deliveries.hpp"
 
@@ -14,6 +15,7 @@
 #include <iterator>
 
 #include "engine/relay/age_limit.hpp"
+#include "engine/store/due_times.hpp"
 #include "engine/store/queries.hpp"
 #include "scans.hpp"
 #include "waybill/detail/byte_budget.hpp"
@@ -33,7 +35,7 @@ bool filter_allows_status(const EventFilter& filter, Status status) {
 /// time. If the filter needs the payload and the event was read without it, it is read here.
 bool will_receive(Transaction& txn, const SubscriptionDefinition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
-  if (!wants.wants_kind(event)) return false;
+  if (!wants.wants_kind(event) || (is_new && !holds_aggregate(event, txn.now))) return false;
   const bool may_catch_up = !is_new && definition.start_includes(event) && !is_withdrawn(event);
   const SubscriptionProgress* progress = may_catch_up ? txn.progress(definition.id) : nullptr;
   const bool is_caught_up_with = progress != nullptr && progress->catch_up_end_id;
@@ -126,7 +128,7 @@ std::vector<const SubscriptionDefinition*> possible_recipients(Transaction& txn,
   return found;
 }
 
-std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn, std::map<Id, std::uint64_t>& scheduled) {
+std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
   const bool payloads = txn.catalog.needs_payloads();
   const std::size_t at_once = payloads ? 32 : kDeliveriesPerTxn;
   const Ids coming = events_awaiting_fan_out(txn);
@@ -139,15 +141,15 @@ std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn, std::map<I
       const auto mark = marks.find(event.id);
       if (mark != marks.end() && is_fan_out_record_of(mark->second, event, txn.tables.has_fixed_create_time()))
         continue;
-      if (is_withdrawn(event)) continue;
+      if (is_withdrawn(event) || !holds_aggregate(event, txn.now)) continue;
       txn.catalog.find_recipients(event, recipients);
       // A create_time that was written in a local time east of UTC lies in the future for hours. The time of a route's
       // claim, if there was one, is by the store's own clock.
-      const Timestamp since = std::min({waiting_since(event), event.last_publish_time.value_or(txn.now), txn.now});
+      const Timestamp since = std::min(
+          {stored_due_time(event).value_or(event.create_time), event.last_publish_time.value_or(txn.now), txn.now});
       for (const Id recipient : recipients) {
         Tables::Counts& one = counts[recipient];
         ++one.waiting;
-        if (!holds_aggregate(event, txn.now)) ++scheduled[recipient];
         one.oldest = std::min(since, one.oldest.value_or(since));
       }
     }

@@ -23,8 +23,7 @@ inline constexpr std::size_t kDeliveriesPerTxn = 500;
                                                                              FanOutRecords& marks);
 /// Counts, for each subscription, the events that it will get but that are not fanned out yet. It looks only at
 /// events_awaiting_fan_out(). Those that are scheduled for later are also added to `scheduled`.
-[[nodiscard]] std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn,
-                                                                  std::map<Id, std::uint64_t>& scheduled);
+[[nodiscard]] std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn);
 
 /// Puts the state of the delivery in place of the event's own.
 void overlay_delivery_state(Event& event, const Delivery& delivery, const Subscription& subscription);

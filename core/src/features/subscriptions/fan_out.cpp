@@ -12,7 +12,8 @@
 //
 // An event is "withdrawn" if it was cancelled before any failure. The ids to look at come from three places: the events
 // after the "tail", which is the id up to which events were last read; the stored list of changed events (the queue
-// Tables::kChanged); and the caller, whose background scans find the rest.
+// Tables::kChanged); and the caller, whose background scans find the rest. A scheduled event is passed over until it
+// is due, and is then found by its time.
 
 #include "fan_out.hpp"
 
@@ -33,6 +34,34 @@ constexpr std::size_t kMaxFanOutDeliveries = 10'000;
 // fan_out() keeps at most this many ids for later calls. Further ones are forgotten, and found again later.
 constexpr std::size_t kMaxCarriedOverIds = 100'000;
 
+/// The pending events that have fallen due since fan-out last looked.
+struct NewlyDue {
+  std::vector<Tables::Timed> events;
+  bool has_more{false};
+};
+
+/// Reads about `most` of them. The pages grow, since mostly the first event is not due yet.
+NewlyDue read_newly_due(Transaction& txn, std::size_t most) {
+  Tables::PendingPlace& cursor = txn.shared_state.due_cursor;
+  if (cursor.due > txn.now) cursor = {};  // The clock was set back.
+  NewlyDue due;
+  txn.next_event_due.reset();
+  for (std::size_t limit = 1; due.events.size() < most; limit = std::min(32 * limit, most - due.events.size())) {
+    const std::vector<Tables::Timed> page = txn.tables.timed_after(
+        due.events.empty() ? cursor : Tables::PendingPlace{due.events.back().due, due.events.back().event}, limit);
+    for (const Tables::Timed& one : page) {
+      if (one.due > txn.now) {
+        txn.next_event_due = one.due;
+        return due;
+      }
+      due.events.push_back(one);
+    }
+    if (page.size() < limit) return due;
+  }
+  due.has_more = true;
+  return due;
+}
+
 /// Collects the marks and the queued deliveries of one transaction, to write them with few statements.
 class FanOutWriter {
  public:
@@ -41,15 +70,21 @@ class FanOutWriter {
   void add_fan_out_record(Id event, std::string mark_text) {
     fan_out_records_.push_back({event, std::move(mark_text)});
   }
-  /// The age of a delayed event's delivery counts from its time.
-  void queue(Id subscription, const Event& event) {
-    events_to_enqueue_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
+  /// The age of a delayed event's delivery counts from its time. With `time`, it takes its place as scheduled for then.
+  void queue(Id subscription, const Event& event, std::optional<Timestamp> time) {
+    // The clock may have been set back since a route claimed the event.
+    if (time && !is_scheduled(event)) time = std::min(*time, txn_.now);
+    if (time)
+      scheduled_[subscription].push_back(
+          held_apart({.event = event.id, .aggregate = aggregate_key(event), .changed = txn_.now}, *time));
+    else
+      events_to_enqueue_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
   }
   /// Gives the subscription an event that has a mark already.
-  void add_recipient(Id subscription, const Event& event, std::string mark_text) {
+  void add_recipient(Id subscription, const Event& event, std::string mark_text, std::optional<Timestamp> time) {
     Recipients(mark_text).set(subscription, Recipients::Fate::enqueued);
     add_fan_out_record(event.id, std::move(mark_text));
-    queue(subscription, event);
+    queue(subscription, event, time);
   }
 
   void save() {
@@ -62,12 +97,17 @@ class FanOutWriter {
       txn_.subscriptions_with_new_work.insert(key.first);
     }
     txn_.tables.enqueue_all(deliveries);
+    for (const auto& [subscription, rows] : scheduled_) {
+      txn_.tables.put_held(subscription, rows);
+      txn_.subscriptions_with_new_work.insert(subscription);
+    }
   }
 
  private:
   Transaction& txn_;
   std::vector<Tables::Mark> fan_out_records_;
   std::map<std::pair<Id, Timestamp>, Ids> events_to_enqueue_;
+  std::map<Id, std::vector<HeldDelivery>> scheduled_;
 };
 
 /// One call of fan_out(). It gathers the ids to look at, reads as many events and marks as fit into one transaction,
@@ -83,6 +123,9 @@ class FanOut {
     const Ids tail = event_ids_of(after_tail);
     if (!txn_.catalog.needs_payloads())
       for (Event& event : after_tail) events_by_id_.emplace(event.id, std::move(event));
+    const NewlyDue due = read_newly_due(txn_, kMaxFanOutEvents);
+    for (const Tables::Timed& one : due.events)
+      if (!one.is_offered) candidate_ids_.push_back(one.event);
     add_candidates(tail);
     read_changed_event_ids();
     std::size_t count = plan_events_that_fit();
@@ -93,8 +136,10 @@ class FanOut {
     const Tables::IdList done(candidate_ids_.data(), count);
     apply_plans(done);
     advance_cursor(done, tail);
+    advance_due_cursor(done, due);
     candidate_ids_.erase(candidate_ids_.begin(), candidate_ids_.begin() + static_cast<std::ptrdiff_t>(count));
-    return !candidate_ids_.empty() || tail.size() == kMaxFanOutEvents || changed_ids_.size() == kMaxFanOutEvents;
+    return !candidate_ids_.empty() || due.has_more || tail.size() == kMaxFanOutEvents ||
+           changed_ids_.size() == kMaxFanOutEvents;
   }
 
  private:
@@ -120,7 +165,10 @@ class FanOut {
   }
 
   void read_changed_event_ids() {
-    changed_ids_ = event_ids_of_rows(tables_.queued(Tables::kChanged, {kMaxFanOutEvents}));
+    const std::vector<Tables::Queued> changed = tables_.queued(Tables::kChanged, {kMaxFanOutEvents});
+    for (const Tables::Queued& one : changed)
+      if (one.since != Timestamp{}) listed_due_times_.emplace(one.event, one.since);
+    changed_ids_ = event_ids_of_rows(changed);
     if (!changed_ids_.empty()) add_candidates(changed_ids_);
   }
 
@@ -179,6 +227,10 @@ class FanOut {
   void plan_event(Event event, std::string* mark, EventPlan& item) {
     item.is_new = mark == nullptr;
     item.is_restored = !item.is_new && !is_offered(*mark, event, fingerprints_create_time_);
+    if ((item.is_new || item.is_restored) && !holds_aggregate(event, txn_.now)) {
+      item.is_new = item.is_restored = false;
+      return;
+    }
     if (item.is_new) {
       item.fan_out_record = new_fan_out_record(event, fingerprints_create_time_);
       txn_.catalog.find_recipients(event, item.recipients);
@@ -229,7 +281,9 @@ class FanOut {
       if (item.is_new && item.recipients.empty()) ++txn_.unmatched_event_count;
       for (const Id subscription : item.recipients) {
         if (item.is_restored && !decrement_cancelled_count(subscription)) continue;
-        writer.queue(subscription, *item.event);
+        const auto listed = listed_due_times_.find(id);
+        const bool has_lost_time = listed != listed_due_times_.end() && item.event->last_publish_time;
+        writer.queue(subscription, *item.event, has_lost_time ? listed->second : scheduled_time_of(*item.event));
       }
     }
     for (const auto& [subscription, events] : lost) DeliveryQueue(txn_, subscription).drop_as_lost(events);
@@ -259,6 +313,21 @@ class FanOut {
     txn_.has_written = txn_.has_written || first_left != tail.begin() || !followed.empty();
   }
 
+  void advance_due_cursor(Tables::IdList done, const NewlyDue& due) {
+    const auto is_left = [&](const Tables::Timed& one) {
+      return !one.is_offered && tables_.is_before(done.back(), one.event);
+    };
+    const auto first_left = std::ranges::find_if(due.events, is_left);
+    txn_.has_unoffered_scheduled_events = std::ranges::any_of(due.events, [&](const Tables::Timed& one) {
+      return one.is_scheduled && (is_left(one) || (due.has_more && !one.is_offered));
+    });
+    if (first_left == due.events.begin()) return;
+    const Tables::Timed& last = *std::prev(first_left);
+    const bool is_cut = due.has_more || first_left != due.events.end();
+    txn_.shared_state.due_cursor = {last.due, is_cut ? std::optional(last.event) : std::nullopt};
+    txn_.has_written = true;
+  }
+
   Transaction& txn_;
   Tables& tables_;
   Ids& candidate_ids_;  ///< They are sorted and unique.
@@ -266,20 +335,23 @@ class FanOut {
                                               candidate_ids_.end()};  ///< The caller has found these.
   bool fingerprints_create_time_{tables_.has_fixed_create_time()};
   Ids changed_ids_;
+  std::map<Id, Timestamp> listed_due_times_;  ///< A route that fails overwrites them in the events.
   std::unordered_map<Id, Event> events_by_id_;
   std::unordered_map<Id, EventPlan> plans_by_id_;
   std::optional<std::map<Id, Timestamp>> subscriptions_with_backlog_;
 };
 
-/// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`.
-FanOutRecords records_of_fanned_out_events(Tables& tables, const std::vector<Event>& events, Ids& unoffered) {
+/// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`, unless they are
+/// scheduled for later.
+FanOutRecords records_of_fanned_out_events(Transaction& txn, const std::vector<Event>& events, Ids& unoffered) {
+  Tables& tables = txn.tables;
   FanOutRecords marks = read_fan_out_records(tables, event_ids_of(events));
   const bool with_time = tables.has_fixed_create_time();
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
     if (mark != marks.end() && is_offered(mark->second, event, with_time)) continue;
     marks.erase(event.id);
-    unoffered.push_back(event.id);
+    if (holds_aggregate(event, txn.now)) unoffered.push_back(event.id);
   }
   return marks;
 }
@@ -296,9 +368,9 @@ std::set<Id> new_subscriptions_without_start(Transaction& txn) {
 }
 
 /// Returns the marks of those events that were offered and that nobody has taken.
-FanOutRecords records_of_untaken_events(Tables& tables, const std::vector<Event>& events) {
+FanOutRecords records_of_untaken_events(Transaction& txn, const std::vector<Event>& events) {
   Ids unoffered;
-  FanOutRecords marks = records_of_fanned_out_events(tables, events, unoffered);
+  FanOutRecords marks = records_of_fanned_out_events(txn, events, unoffered);
   for (auto mark = marks.begin(); mark != marks.end();)
     mark = Recipients(mark->second).all().empty() ? std::next(mark) : marks.erase(mark);
   return marks;
@@ -306,7 +378,7 @@ FanOutRecords records_of_untaken_events(Tables& tables, const std::vector<Event>
 
 void offer_again(Transaction& txn, Tables::IdList ids, const std::set<Id>& subscriptions) {
   const std::vector<Event> events = read_events_by_ids(txn.tables, {}, ids, txn.catalog.needs_payloads());
-  FanOutRecords marks = records_of_untaken_events(txn.tables, events);
+  FanOutRecords marks = records_of_untaken_events(txn, events);
   FanOutWriter writer(txn);
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
@@ -316,7 +388,7 @@ void offer_again(Transaction& txn, Tables::IdList ids, const std::set<Id>& subsc
     std::erase_if(recipients, [&](Id one) { return !subscriptions.contains(one); });
     for (const Id subscription : recipients) {
       Recipients(mark->second).add(subscription);
-      writer.queue(subscription, event);
+      writer.queue(subscription, event, scheduled_time_of(event));
     }
     if (!recipients.empty()) writer.add_fan_out_record(event.id, std::move(mark->second));
   }
@@ -327,7 +399,7 @@ void offer_again(Transaction& txn, Tables::IdList ids, const std::set<Id>& subsc
 
 bool has_fan_out_work(Transaction& txn) {
   return !txn.tables.events({}, {1, false, txn.shared_state.fan_out_cursor, false}).empty() ||
-         !txn.tables.queued(Tables::kChanged, {1}).empty();
+         !txn.tables.queued(Tables::kChanged, {1}).empty() || !read_newly_due(txn, 1).events.empty();
 }
 
 bool fan_out(Transaction& txn, Ids& found) { return FanOut(txn, found).run(); }
@@ -335,7 +407,7 @@ bool fan_out(Transaction& txn, Ids& found) { return FanOut(txn, found).run(); }
 void enqueue_changed(Transaction& txn, Ids events) {
   if (events.empty()) return;
   for (const Id listed : txn.tables.queued_among(Tables::kChanged, events)) std::erase(events, listed);
-  txn.tables.enqueue(Tables::kChanged, events, txn.now);
+  txn.tables.enqueue(Tables::kChanged, events, Timestamp{});
   txn.has_written = txn.has_enqueued_changed_events = true;
 }
 
@@ -352,17 +424,19 @@ bool catch_up(Transaction& txn, const SubscriptionDefinition& definition) {
   const Page page{kMaxFanOutEvents, false, before->catch_up_cursor, payloads, kMaxFanOutBytes};
   const std::vector<Event> events = txn.tables.events(filter, page);
   Ids unoffered;
-  FanOutRecords marks = records_of_fanned_out_events(txn.tables, events, unoffered);
+  FanOutRecords marks = records_of_fanned_out_events(txn, events, unoffered);
   if (!unoffered.empty()) {  // These go to all subscriptions first. The next call reads the page again.
     (void)fan_out(txn, unoffered);
     return true;
   }
   FanOutWriter writer(txn);
   for (const Event& event : events) {
-    std::string& mark = marks.at(event.id);
-    if (definition.start_includes(event) && !is_withdrawn(event) && !Recipients(mark).find(definition.id) &&
-        definition.subscription.wants.wants(event))
-      writer.add_recipient(definition.id, event, std::move(mark));
+    const auto mark = marks.find(event.id);
+    // A past event is new to this subscription, so it must not expire at once for an old due time.
+    if (mark != marks.end() && definition.start_includes(event) && !is_withdrawn(event) &&
+        !Recipients(mark->second).find(definition.id) && definition.subscription.wants.wants(event))
+      writer.add_recipient(definition.id, event, std::move(mark->second),
+                           definition.subscription.max_age ? std::nullopt : scheduled_time_of(event));
   }
   writer.save();
   SubscriptionProgress& progress = txn.edit_progress(definition.id);
@@ -377,16 +451,19 @@ void offer_untaken_events(IEventRepository& store, const std::function<bool(cons
   Catalog catalog;
   std::set<Id> subscriptions;
   read_txn(store, catalog, [&](Transaction& txn) { subscriptions = new_subscriptions_without_start(txn); });
-  EventFilter waiting;
-  waiting.statuses = {Status::pending, Status::in_progress, Status::failed};
-  Page page{kMaxFanOutEvents, false, std::nullopt, false};
-  for (bool more = !subscriptions.empty(); more;) {
-    std::vector<Event> events = store.query(waiting, page);
-    more = is_full(page, events);
-    if (more) page.after_id = events.back().id;
+  if (subscriptions.empty()) return;
+  // Scheduled events are offered when they are due.
+  std::vector<EventFilter> waiting(2);
+  waiting.front().statuses = {Status::pending};
+  waiting.front().due = true;
+  waiting.back().statuses = {Status::in_progress, Status::failed};
+  for (Page page{kMaxFanOutEvents, false, std::nullopt, false}; !waiting.empty();) {
+    std::vector<Event> events = store.query(waiting.back(), page);
+    page.after_id = is_full(page, events) ? std::optional(events.back().id) : std::nullopt;
+    if (!page.after_id) waiting.pop_back();
     std::erase_if(events, std::not_fn(is_unsent));
     FanOutRecords untaken;
-    read_txn(store, catalog, [&](Transaction& txn) { untaken = records_of_untaken_events(txn.tables, events); });
+    read_txn(store, catalog, [&](Transaction& txn) { untaken = records_of_untaken_events(txn, events); });
     std::erase_if(events, [&](const Event& event) { return !untaken.contains(event.id); });
     const Ids ids = event_ids_of(events);
     const std::size_t at_once = std::clamp<std::size_t>(kMaxFanOutDeliveries / subscriptions.size(), 1,
@@ -415,7 +492,7 @@ std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition
   std::erase_if(dead, [](const HeldDelivery& one) { return !one.dead; });
   DeliveryQueue(txn, definition.id).retry_now(dead);
   Ids unoffered;
-  FanOutRecords marks = records_of_fanned_out_events(txn.tables, events, unoffered);
+  FanOutRecords marks = records_of_fanned_out_events(txn, events, unoffered);
   enqueue_changed(txn, unoffered);
   FanOutWriter writer(txn);
   std::size_t count = 0;
@@ -424,7 +501,8 @@ std::size_t requeue_wanted_events(Transaction& txn, const SubscriptionDefinition
     if (is_finished && is_withdrawn(event)) continue;
     const auto mark = marks.find(event.id);
     ++count;
-    if (mark != marks.end() && is_finished) writer.add_recipient(definition.id, event, std::move(mark->second));
+    if (mark != marks.end() && is_finished)
+      writer.add_recipient(definition.id, event, std::move(mark->second), std::nullopt);
   }
   writer.save();
   return count;

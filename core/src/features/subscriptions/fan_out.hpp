@@ -13,6 +13,9 @@
 // event is found by its status (scans.hpp), and an event that a route has claimed is in the list of changed events. The
 // tail (SharedSubscriptionState::fan_out_cursor), the id up to which events were last read, only makes the usual case
 // quick.
+//
+// A scheduled event is left alone until it is due, so there is no copy of it that a change of its row could outdate. A
+// second tail, SharedSubscriptionState::due_cursor, follows the due times.
 
 #include <functional>
 

@@ -57,8 +57,9 @@ void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
 std::optional<Event> find_blocker(Transaction& txn, const SubscriptionDefinition& definition,
                                   const HeldDelivery& waiting) {
   for (const DeadHead dead : {DeadHead::skip, DeadHead::block})
-    for (const HeldDelivery& head : txn.tables.held_of(definition.id, waiting.aggregate, dead, 1)) {
-      if (waits_for_predecessor(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
+    for (const HeldDelivery& head : txn.tables.held_of(definition.id, aggregate_of(waiting), dead, 1)) {
+      if (waits_for_predecessor(head) || !(is_apart(waiting) || txn.tables.is_before(head.event, waiting.event)))
+        continue;
       std::vector<Event> events = read_events_by_ids(txn.tables, {}, std::span(&head.event, 1), false);
       if (events.empty()) continue;
       overlay_delivery_state(events.front(), delivery_of(head, txn.progress(definition.id)), definition.subscription);
@@ -115,7 +116,7 @@ std::set<Id> ids_with_held_deliveries(Transaction& txn) {
 
 /// Takes the scheduled deliveries out of `waiting`. A row tells that only by a time in the future, as do all recent
 /// rows after the clock was set back. So no subscription counts more of them than the store has scheduled events, and
-/// without those no row is read. `scheduled` comes in with the deliveries that are not fanned out yet.
+/// without those no row is read.
 void set_scheduled_deliveries_apart(IEventRepository& store, std::vector<SubscriptionStats>& all) {
   if (std::all_of(all.begin(), all.end(), [](const SubscriptionStats& one) { return one.waiting == 0; })) return;
   std::uint64_t events = 0;
@@ -128,7 +129,7 @@ void set_scheduled_deliveries_apart(IEventRepository& store, std::vector<Subscri
         if (const SubscriptionDefinition* one = txn.catalog.find(id)) stored[one->subscription.name] += count;
     });
   for (SubscriptionStats& one : all) {
-    one.scheduled = std::min({one.scheduled + stored[one.subscription.name], one.waiting, events});
+    one.scheduled = std::min({stored[one.subscription.name], one.waiting, events});
     one.waiting -= one.scheduled;
   }
 }
@@ -219,8 +220,7 @@ std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
 
 std::vector<SubscriptionStats> count_deliveries(IEventRepository& store) {
   auto all = collect_in_read_txn<SubscriptionStats>(store, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
-    std::map<Id, std::uint64_t> scheduled;
-    const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn, scheduled);
+    const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn);
     std::map<Id, Tables::Counts> stored;
     for (const auto& counts : txn.tables.counts()) stored.insert(counts);
     txn.load_all_progress();
@@ -242,7 +242,6 @@ std::vector<SubscriptionStats> count_deliveries(IEventRepository& store) {
       stats.retrying = counts.retrying;
       stats.dead = counts.dead;
       stats.oldest = counts.oldest;
-      stats.scheduled = scheduled[one.id];
     }
   });
   if (all.empty()) return all;

@@ -334,10 +334,10 @@ void LeaseUpdater::choose_candidates(std::vector<ClaimPlan>& plans, SharedSlots&
     const DeliveryQueue::ClaimRound turn{worker.claim_count++,
                                          make_postponement(worker.gate(), plan.request.routes.front(), txn_.now),
                                          plan.max_deliveries};
-    const auto& candidates =
-        plan.candidate_set
-            .emplace(plan.queue.choose_candidates(plan.request, turn, plan.in_flight, std::move(fronts[at])))
-            .candidates;
+    const auto& candidates = plan.candidate_set
+                                 .emplace(plan.queue.choose_candidates(plan.request, turn, plan.in_flight,
+                                                                       std::move(fronts[at]), worker.horizon))
+                                 .candidates;
     if (worker.shares_thread()) slots.take(std::min(plan.max_deliveries, candidates.size()));
     if (plans.size() > 1 && candidates.size() <= kFewCandidates)
       for (const DeliveryQueue::Candidate& one : candidates) ahead.push_back(one.row.event);

@@ -12,7 +12,6 @@ namespace waybill::subscribed {
 inline constexpr Duration kMaxScanPause = std::chrono::seconds{5};
 inline constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kMaxScanPause};
 inline constexpr Pacing kDueScanPacing{10, std::chrono::milliseconds{100}, kMaxScanPause};
-inline constexpr Pacing kPendingScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
 inline constexpr Pacing kDeliveryScanPacing{20, std::chrono::milliseconds{500}, kMaxScanPause};
 inline constexpr Pacing kTableScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
 
@@ -38,7 +37,8 @@ class PacedScan {
     is_in_progress_ = is_unthrottled_ = true;
     pacer_.make_due();
   }
-  [[nodiscard]] const Scan& scan() const noexcept { return scan_; }
+  /// Returns whether rows of an existing table are still waiting for their ids.
+  [[nodiscard]] bool is_discovering() const noexcept { return is_discovering_; }
   [[nodiscard]] bool is_unthrottled() const noexcept { return is_unthrottled_; }
   [[nodiscard]] bool is_overdue() const { return pacer_.is_overdue(); }
 
@@ -54,8 +54,8 @@ class PacedScan {
     if (time_until_step(commits) != Duration{0}) return;
     pacer_.begin();
     if (!std::exchange(is_in_progress_, true)) commits_at_scan_start_ = commits;
-    const ScanStep step =
-        has_more_to_discover(store) ? ScanStep{.has_more = true} : scan_step(store, catalog, scan_, found);
+    is_discovering_ = has_more_to_discover(store);
+    const ScanStep step = is_discovering_ ? ScanStep{.has_more = true} : scan_step(store, catalog, scan_, found);
     is_in_progress_ = step.has_more;
     current_scan_found_missed_ = current_scan_found_missed_ || step.found_missed_event;
     if (!is_in_progress_) previous_scan_found_missed_ = std::exchange(current_scan_found_missed_, false);
@@ -85,6 +85,7 @@ class PacedScan {
   CommitCount commits_at_scan_start_;
   bool is_in_progress_{false};
   bool is_unthrottled_{false};
+  bool is_discovering_{false};
   bool current_scan_found_missed_{false};
   /// Whether the previous scan found anything. It starts as true, since anything may have happened before the first
   /// scan.

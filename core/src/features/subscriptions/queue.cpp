@@ -44,8 +44,6 @@ DeliveryState state_after_settlement(const HeldDelivery& row, const Settlement& 
 /// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
 /// those of other endpoints.
 constexpr std::size_t kMaxDueWaitingForGate = 100;
-/// So many scheduled deliveries of one aggregate are searched for those that are due. No index has them by their times.
-constexpr std::size_t kMaxScheduledReadPerAggregate = 200;
 
 /// Returns when to look again at an event that is not due, or whose row is locked. Mostly a route is claiming such an
 /// event, which takes moments.
@@ -87,13 +85,6 @@ void put_probes_first(std::vector<HeldDelivery>& due, std::uint64_t seed) {
   for (std::size_t at = 0; at < due.size(); ++at)
     if (std::find(probes.begin(), probes.end(), at) == probes.end()) sorted.push_back(std::move(due[at]));
   due = std::move(sorted);
-}
-
-/// Returns the row of a delivery whose event is scheduled for later. It ages from that time.
-HeldDelivery held_apart(HeldDelivery row, const Event& event) {
-  row.aggregate = ~row.aggregate;
-  row.due = row.queued = event.next_retry_time.value_or(row.changed);
-  return row;
 }
 
 /// Adds the event to the claim, with the state of this delivery in place of its own.
@@ -149,6 +140,7 @@ DeliveryQueue::SettleResult DeliveryQueue::settle(const ClaimedDeliveries& claim
   Ids leaving;
   std::vector<HeldDelivery> waiting;
   std::set<Id> moved;  // The aggregates in which a delivery has died, which may unblock the next one.
+  std::set<Id> failing;
   for (std::size_t place = 0; place < settlements.size(); ++place) {
     const Settlement& one = settlements[place];
     if (!claimed.contains(one.token.id)) continue;
@@ -179,12 +171,14 @@ DeliveryQueue::SettleResult DeliveryQueue::settle(const ClaimedDeliveries& claim
       continue;
     }
     if (row.dead) moved.insert(row.aggregate);
+    if (keeps_failing(row)) failing.insert(row.aggregate);
     if (!is_held) leaving.push_back(row.event);
     waiting.push_back(std::move(row));
   }
   hold(waiting, leaving);
   remove({}, done_held);
   unblock_next_held_deliveries(moved);
+  if (txn_.edit_progress(subscription_id_).ordering_mode == kOrderedSkipDead) hold(scheduled_.wake_first(failing), {});
   if (const std::size_t delivered = settled.to_dequeue.size() + done_held.size(); delivered != 0) {
     SubscriptionProgress& progress = txn_.edit_progress(subscription_id_);
     progress.delivered += delivered;
@@ -225,10 +219,10 @@ void DeliveryQueue::reschedule(const std::vector<const Event*>& events) {
   std::set<Id> aggregates;
   for (HeldDelivery& row : rows) {
     const Event& event = *by_id.at(row.event);
-    row.due = row.queued = scheduled_for(event, txn_.now).value_or(txn_.now);
+    row.due = row.queued = scheduled_time_of(event).value_or(scheduled_for(event, txn_.now).value_or(txn_.now));
     row.changed = txn_.now;
-    if (row.aggregate < 0 || holds_aggregate(event, txn_.now)) continue;
-    aggregates.insert(row.aggregate);
+    if (is_apart(row) == scheduled_time_of(event).has_value()) continue;
+    aggregates.insert(aggregate_of(row));
     row.aggregate = ~row.aggregate;
   }
   hold(rows, {});
@@ -262,8 +256,7 @@ void DeliveryQueue::remove(const Ids& queued, const std::vector<HeldDelivery>& h
   tables_.dequeue(subscription_id_, queued);
   tables_.erase_held(subscription_id_, event_ids_of_rows(held));
   std::set<Id> aggregates;
-  for (const HeldDelivery& row : held)
-    if (row.aggregate >= 0) aggregates.insert(row.aggregate);
+  for (const HeldDelivery& row : held) aggregates.insert(aggregate_of(row));
   unblock_next_held_deliveries(aggregates);
 }
 
@@ -275,8 +268,9 @@ void DeliveryQueue::hold(const std::vector<HeldDelivery>& rows, const Ids& from_
   tables_.dequeue(subscription_id_, from_queue);
 }
 
-// Makes the first held delivery of each aggregate due, if what blocked it is gone.
-void DeliveryQueue::unblock_next_held_deliveries(const std::set<Id>& aggregates) {
+// Makes the first held delivery of each aggregate due, if what blocked it is gone. If the aggregate has a scheduled one
+// too, the next claim decides between them.
+void DeliveryQueue::unblock_next_held_deliveries(const std::set<Id>& aggregates, bool wakes_scheduled) {
   const SubscriptionProgress* progress = txn_.progress(subscription_id_);
   if (progress == nullptr || progress->ordering_mode == kUnordered) return;
   const DeadHead dead_head = progress->ordering_mode == kOrderedSkipDead ? DeadHead::skip : DeadHead::block;
@@ -290,6 +284,7 @@ void DeliveryQueue::unblock_next_held_deliveries(const std::set<Id>& aggregates)
     if (row.attempts == 0) row.changed = txn_.now;
   }
   hold(heads, {});
+  if (wakes_scheduled) hold(scheduled_.wake_first(aggregates), {});
 }
 
 // ---------------------------------------------------------------------------------------------------------------------
@@ -348,42 +343,6 @@ bool EventCache::lock_newly_due(const std::vector<const Event*>& events, Timesta
   return true;
 }
 
-// Gives the scheduled deliveries among those that are due their places in their aggregates.
-void DeliveryQueue::rejoin_aggregates(std::vector<HeldDelivery>& due) {
-  std::vector<HeldDelivery> joining;
-  for (HeldDelivery& row : due) {
-    if (row.aggregate >= 0) continue;
-    row.aggregate = ~row.aggregate;
-    joining.push_back(row);
-  }
-  hold(joining, {});
-}
-
-// Does so for the first `most` that are due, and returns whether there are no more.
-bool DeliveryQueue::rejoin_first_due(std::size_t most) {
-  std::vector<HeldDelivery> due = tables_.held_by_time(subscription_id_, txn_.now, most);
-  rejoin_aggregates(due);
-  return due.size() < most;
-}
-
-// Does so in the candidates' aggregates, or a backlog would let later events overtake a scheduled one that is long due.
-// Returns the first such delivery of each aggregate.
-std::unordered_map<Id, Id> DeliveryQueue::rejoin_due_beside(std::span<const Candidate> candidates) {
-  std::unordered_map<Id, Id> first;
-  std::set<Id> apart;
-  for (const Candidate& one : candidates) apart.insert(~one.row.aggregate);
-  std::vector<HeldDelivery> due;
-  for (const Id aggregate : tables_.held_aggregates(subscription_id_, Ids(apart.begin(), apart.end())))
-    for (HeldDelivery& row :
-         tables_.held_of(subscription_id_, aggregate, DeadHead::skip, kMaxScheduledReadPerAggregate)) {
-      if (row.due > txn_.now) continue;
-      first.try_emplace(~aggregate, row.event);
-      due.push_back(std::move(row));
-    }
-  rejoin_aggregates(due);
-  return first;
-}
-
 // Makes queued followers held. The first of each aggregate is due, and claims skip it until its predecessor has ended.
 void DeliveryQueue::hold_followers(std::vector<HeldDelivery> rows) {
   std::unordered_set<Id> aggregates;
@@ -423,18 +382,23 @@ std::vector<HeldDelivery> DeliveryQueue::due_with_followers(const ClaimRequest& 
   return taken;
 }
 
-/// Returns the first held delivery of each queued candidate's aggregate that has one.
-std::unordered_map<Id, Id> DeliveryQueue::blocker_by_aggregate(const ClaimRequest& request,
-                                                               std::span<const Candidate> candidates) {
+/// Returns the queued candidates that follow a held delivery of their aggregate.
+std::unordered_set<Id> DeliveryQueue::followers_of_held(const ClaimRequest& request,
+                                                        std::span<const Candidate> candidates) {
   std::set<Id> aggregates;
   for (const Candidate& one : candidates)
     if (!one.is_held) aggregates.insert(one.row.aggregate);
   std::unordered_map<Id, Id> first;
-  if (aggregates.empty()) return first;
+  if (aggregates.empty()) return {};
   for (const Id aggregate : tables_.held_aggregates(subscription_id_, Ids(aggregates.begin(), aggregates.end())))
     for (const HeldDelivery& row : tables_.held_of(subscription_id_, aggregate, request.dead_head, 1))
       first.emplace(aggregate, row.event);
-  return first;
+  std::unordered_set<Id> followers;
+  for (const Candidate& one : candidates)
+    if (const auto held = first.find(one.row.aggregate);
+        !one.is_held && held != first.end() && tables_.is_before(held->second, one.row.event))
+      followers.insert(one.row.event);
+  return followers;
 }
 
 /// Returns the held deliveries that are due, without those that exceed the gate's limits. These stay due, so that the
@@ -444,10 +408,10 @@ std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest&
                                                              const Postponement& postponement,
                                                              ClaimedDeliveries& claim) {
   EndpointQuota quota(request.routes);
-  if (!quota.limits()) return under_way.read_due_deliveries(tables_, subscription_id_, txn_.now, most);
+  if (!quota.limits()) return under_way.read_due_deliveries(tables_, subscription_id_, txn_.now, txn_.now, most);
   const std::size_t besides = request.probe_seed != 0 ? kMaxDeliveriesSearched : 2 * kMaxDueWaitingForGate;
   std::vector<HeldDelivery> rows =
-      under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, most + besides);
+      under_way.read_due_deliveries(tables_, subscription_id_, txn_.now, HeldDelivery::kNever, most + besides);
   const auto later =
       std::find_if(rows.begin(), rows.end(), [&](const HeldDelivery& row) { return row.due > txn_.now; });
   if (later != rows.end()) claim.next_due = later->due;
@@ -469,7 +433,7 @@ std::vector<HeldDelivery> DeliveryQueue::read_due_deliveries(const ClaimRequest&
     }
     if (++claim.refused_by_gate <= kMaxDueWaitingForGate || events[at] == nullptr) continue;
     if (const std::optional<Timestamp> until = postponement(*events[at])) {
-      if (row.aggregate < 0) row.aggregate = ~row.aggregate;  // It was due, so it holds its aggregate from now on.
+      row.aggregate = aggregate_of(row);  // It was due, so it holds its aggregate from now on.
       row.due = *until;
       row.changed = txn_.now;
       postponed.push_back(std::move(row));
@@ -485,8 +449,19 @@ std::int32_t DeliveryQueue::policy_attempt_limit() {
   return progress != nullptr ? progress->policy_attempt_limit : 0;
 }
 
+// Returns whether the next claim may find more.
+bool DeliveryQueue::place_scheduled(const ClaimRequest& request, const InFlightDeliveries& under_way,
+                                    const InFlightDeliveries::QueueFront& front, Horizon& horizon) {
+  const ScheduledDeliveries::Changes changes =
+      scheduled_.place_due(request.limit + kMaxDueWaitingForGate, request.dead_head, under_way, front, horizon);
+  hold(changes.rows, {});
+  unblock_next_held_deliveries(changes.aggregates, false);
+  return changes.must_look_again;
+}
+
 DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest& request, const ClaimRound& turn,
-                                                             InFlightDeliveries& under_way, Tables::Front stored) {
+                                                             InFlightDeliveries& under_way, Tables::Front stored,
+                                                             Horizon& horizon) {
   apply_ordering_change(request, stored);
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
@@ -498,15 +473,15 @@ DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest&
   hold_followers(std::move(front.followers_to_hold));
   std::vector<Tables::Queued>& queued = front.queued;
   std::vector<HeldDelivery> due;
-  if (ordered && stored.first_due && *stored.first_due <= now)
-    choice.may_miss_scheduled = !rejoin_first_due(request.limit + kMaxDueWaitingForGate);
+  choice.may_pass_scheduled = ordered && stored.first_due && *stored.first_due <= now;
+  claim.may_have_more =
+      (choice.may_pass_scheduled && place_scheduled(request, under_way, front, horizon)) || front.has_more;
   if (const Timestamp first = stored.first_due.value_or(HeldDelivery::kNever); first <= now)
     // The first may be in flight; find one that is not.
-    due = under_way.read_due_deliveries(tables_, subscription_id_, HeldDelivery::kNever, 1);
+    due = under_way.read_due_deliveries(tables_, subscription_id_, txn_.now, HeldDelivery::kNever, 1);
   else if (first != HeldDelivery::kNever)
     claim.next_due = first;
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
-  claim.may_have_more = front.has_more;
   // Held deliveries are left to the next claim, since they may follow the queued ones that this one passes over.
   if (request.newest_first && queued.size() > turn.most) {
     keep_newest(tables_, queued, turn.most, request.ordering);
@@ -523,7 +498,6 @@ DeliveryQueue::CandidateSet DeliveryQueue::choose_candidates(const ClaimRequest&
     const auto is_unseen = [&](const HeldDelivery& row) { return tables_.is_before(*front.last_read_id, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
     claim.may_have_more = claim.may_have_more || !due.empty() || (!is_hidden && claim.refused_by_gate == 0);
-    if (ordered) rejoin_aggregates(due);
     if (ordered) due = due_with_followers(request, due, most);
     if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
@@ -589,18 +563,16 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
   if (const SubscriptionProgress* progress = txn_.progress(subscription_id_))
     claim.given_up_count_at_claim = progress->given_up_count();
   // With ordering, a queued candidate must not overtake a held delivery of its aggregate, so look those up.
-  const auto first_held =
-      blocker_by_aggregate(request, {candidates.data(), ordered && choice.has_held_deliveries ? events.size() : 0});
-  const auto first_rejoined = rejoin_due_beside({candidates.data(), choice.may_miss_scheduled ? events.size() : 0});
-  const auto follows = [&](const std::unordered_map<Id, Id>& firsts, const HeldDelivery& row) {
-    const auto first = firsts.find(row.aggregate);
-    return first != firsts.end() && tables_.is_before(first->second, row.event);
-  };
+  const std::unordered_set<Id> behind_held =
+      followers_of_held(request, {candidates.data(), ordered && choice.has_held_deliveries ? events.size() : 0});
+  const std::unordered_set<Id> behind_scheduled =
+      scheduled_.followers_among({events.data(), choice.may_pass_scheduled ? events.size() : 0}, request.dead_head);
   // Take each candidate, or else add its held row to `waiting`, and its id to `leaving` if it was queued until now.
   std::vector<HeldDelivery> waiting;
   Ids leaving;
   std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
   std::set<Id> freed;              // In these, a held delivery has turned out to be scheduled.
+  std::set<Id> yielding;           // In these, a delivery waits for a scheduled one.
   EndpointQuota quota(request.routes);
   std::size_t refused = 0;
   claim.events.reserve(events.size());
@@ -609,12 +581,13 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
     if (!holds_aggregate(*events[at], txn_.now)) {
       if (one.is_held) freed.insert(one.row.aggregate);
       if (!one.is_held) leaving.push_back(one.row.event);
-      waiting.push_back(held_apart(std::move(one.row), *events[at]));
+      waiting.push_back(held_apart(std::move(one.row), events[at]->next_retry_time.value_or(txn_.now)));
       continue;
     }
     if (under_way.must_wait(one.row)) continue;
-    const bool behind = stopped.contains(one.row.aggregate) || follows(first_rejoined, one.row) ||
-                        (!one.is_held && follows(first_held, one.row));
+    const bool yields = behind_scheduled.contains(one.row.event) && !was_attempted(one.row);
+    if (yields && !stopped.contains(one.row.aggregate)) yielding.insert(one.row.aggregate);
+    const bool behind = yields || stopped.contains(one.row.aggregate) || behind_held.contains(one.row.event);
     const std::optional<Timestamp> later = next_look_at(*events[at], cache, txn_.now);
     if (!behind && !later && try_take_quota(quota, one.row, *events[at])) {
       add_to_claim(claim, subscription_id_, *events[at], std::move(one.row), one.is_held,
@@ -631,6 +604,7 @@ ClaimedDeliveries DeliveryQueue::claim(CandidateSet choice, const ClaimRequest& 
   }
   hold(waiting, leaving);
   unblock_next_held_deliveries(freed);
+  hold(scheduled_.wake_first(yielding), {});
   claim.has_deferred_deliveries = claim.has_deferred_deliveries || !waiting.empty();
   // If the gate has let nothing through and no row has changed, the next claim would end the same way.
   const bool waits_for_gate = refused > 0 && claim.events.empty() && !has_written_;

@@ -11,14 +11,13 @@
 // every claim. With ordering, only the first held delivery of an aggregate has a due time or is dead. Its followers,
 // the later deliveries of that aggregate, have no due time until unblock_next_held_deliveries() gives them one.
 //
-// A delivery whose event is scheduled for later is held apart from its aggregate, by an inverted hash, so that it
-// blocks nothing and no claim has to pass it. The claim that finds it due puts it back. If more deliveries are due than
-// a claim reads, it also looks among those held apart from its candidates' aggregates.
+// The delivery of a scheduled event is held from the start; scheduled_deliveries.hpp says how it gets its place.
 
 #include <unordered_map>
 #include <unordered_set>
 
 #include "fan_out_record.hpp"
+#include "scheduled_deliveries.hpp"
 #include "transaction.hpp"
 #include "under_way.hpp"
 #include "waybill/event_repository.hpp"
@@ -104,7 +103,7 @@ class DeliveryQueue {
     std::vector<Candidate> candidates{};  ///< They are in id order.
     ClaimedDeliveries claim{};            ///< It says whether and when there is more.
     bool has_held_deliveries{false};      ///< The subscription has held deliveries, which may block a queued candidate.
-    bool may_miss_scheduled{false};       ///< Deliveries that are due may still be held apart from their aggregates.
+    bool may_pass_scheduled{false};       ///< Deliveries that are due may still be held apart from their aggregates.
   };
 
   // A claim has two halves, so that the claims of many subscriptions can read their events together. They obey `limit`,
@@ -118,7 +117,7 @@ class DeliveryQueue {
   /// if the queue leaves room. With ordering, each brings its followers along, and the earliest of all candidates are
   /// kept.
   [[nodiscard]] CandidateSet choose_candidates(const ClaimRequest& request, const ClaimRound& turn,
-                                               InFlightDeliveries& under_way, Tables::Front front);
+                                               InFlightDeliveries& under_way, Tables::Front front, Horizon& horizon);
   /// The second half: reads the candidates' events and takes at most `most` of them. A candidate that follows a
   /// delivery in flight is left as it is. One that must wait for anything else becomes held: due at its time if its
   /// event is scheduled, without a due time if it is behind another of its aggregate, and due now if the gate (the flow
@@ -163,23 +162,23 @@ class DeliveryQueue {
   [[nodiscard]] std::int32_t policy_attempt_limit();
   Ids remove_undelivered(const Ids& queued, const std::vector<HeldDelivery>& held);
   void apply_ordering_change(const ClaimRequest& request, Tables::Front& front);
-  void rejoin_aggregates(std::vector<HeldDelivery>& due);
-  [[nodiscard]] bool rejoin_first_due(std::size_t most);
-  [[nodiscard]] std::unordered_map<Id, Id> rejoin_due_beside(std::span<const Candidate> candidates);
+  [[nodiscard]] bool place_scheduled(const ClaimRequest& request, const InFlightDeliveries& under_way,
+                                     const InFlightDeliveries::QueueFront& front, Horizon& horizon);
   void hold_followers(std::vector<HeldDelivery> rows);
   [[nodiscard]] std::vector<HeldDelivery> due_with_followers(const ClaimRequest& request,
                                                              const std::vector<HeldDelivery>& due, std::size_t most);
-  [[nodiscard]] std::unordered_map<Id, Id> blocker_by_aggregate(const ClaimRequest& request,
-                                                                std::span<const Candidate> candidates);
+  [[nodiscard]] std::unordered_set<Id> followers_of_held(const ClaimRequest& request,
+                                                         std::span<const Candidate> candidates);
   /// Deletes the deliveries, and makes due those that were behind the held ones.
   void remove(const Ids& queued, const std::vector<HeldDelivery>& held);
   /// Inserts or replaces the held rows, and deletes `from_queue`, those of them that were queued until now.
   void hold(const std::vector<HeldDelivery>& rows, const Ids& from_queue);
-  void unblock_next_held_deliveries(const std::set<Id>& aggregates);
+  void unblock_next_held_deliveries(const std::set<Id>& aggregates, bool wakes_scheduled = true);
 
   Transaction& txn_;
   Tables& tables_;
   Id subscription_id_;
+  ScheduledDeliveries scheduled_{txn_, subscription_id_};
   /// This object has changed rows of its subscription.
   bool has_written_{false};
 };

@@ -85,6 +85,8 @@ void visit_shared_state_fields(Member& member, Record& head) {
   member("turn", head.write_txn_count);
   member("revision", head.catalog_revision);
   member("tail", head.fan_out_cursor);
+  member("due", head.due_cursor.due);
+  member("due_after", head.due_cursor.after);
   member("ordered", head.is_ordered_by_default);
   member("latest", head.latest_clock_time);
   member("wrong_until", head.clock_wrong_until);

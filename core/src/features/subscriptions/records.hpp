@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "core/internal/aggregate_order.hpp"
 #include "core/internal/lease.hpp"
 #include "engine/store/marks.hpp"
 #include "waybill/subscription.hpp"
@@ -30,6 +31,8 @@ struct SharedSubscriptionState {
   /// The id up to which fan-out has read events. Most new events have a higher id, but this is only a hint: scans find
   /// the others.
   std::optional<Id> fan_out_cursor{};
+  /// The like for the events that have a due time: fan-out has looked at those up to this place.
+  Tables::PendingPlace due_cursor{};
   bool is_ordered_by_default{false};  ///< A relay has delivered in order by default.
   Timestamp latest_clock_time{};      ///< The latest time that the store's clock has shown.
   /// Times before this may be readings of a clock that was behind.
@@ -180,11 +183,23 @@ template <class Row>
 [[nodiscard]] inline bool waits_for_predecessor(const HeldDelivery& row) noexcept {
   return !row.dead && row.due == HeldDelivery::kNever;
 }
+/// Returns whether the delivery is that of a scheduled event, and has no place in its aggregate yet.
+[[nodiscard]] inline bool is_apart(const HeldDelivery& row) noexcept { return row.aggregate < 0; }
+[[nodiscard]] inline Id aggregate_of(const HeldDelivery& row) noexcept {
+  return is_apart(row) ? ~row.aggregate : row.aggregate;
+}
+/// Returns such a row for an event that is scheduled for `time`, from which it also ages.
+[[nodiscard]] inline HeldDelivery held_apart(HeldDelivery row, Timestamp time) {
+  row.aggregate = ~aggregate_of(row);
+  row.due = row.queued = time;
+  return row;
+}
 /// Returns the time for which the producer has scheduled the event, if that is yet to come.
 [[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
 
-/// Returns whether the delivery waits for a time that its event no longer has, because plain SQL has changed that. A
-/// delivery that waits for its event's scheduled time has that time in both `due` and `queued`.
+/// Returns whether the delivery waits for a time that its event no longer has. Few deliveries wait for their events'
+/// times: those of a delay of seconds, and those whose events were postponed after fan-out. Such a delivery has that
+/// time in both `due` and `queued`.
 [[nodiscard]] inline bool is_rescheduled(const HeldDelivery& row, const Event& event, Timestamp now) noexcept {
   return !was_attempted(row) && row.due > now && row.due == row.queued && scheduled_for(event, now) != row.due;
 }

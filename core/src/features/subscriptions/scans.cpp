@@ -53,13 +53,6 @@ bool needs_upgrade(const SubscriptionDefinition& definition) { return definition
 
 }  // namespace
 
-// Walks all pending events, for those that were not offered.
-bool PendingScan::step(Transaction& txn, Ids& found) {
-  const Ids ids = txn.tables.unoffered(resume_position_, kRowsPerScanStep);
-  found.insert(found.end(), ids.begin(), ids.end());
-  return resume_position_.has_value();
-}
-
 // Walks the pending events in the order of their due times, and ends at the first page that reaches the future. A scan
 // begins with a small page, and reads a full one only if that is not enough. Events without a time come first, and
 // their empty `due` compares as less than any time.
@@ -68,7 +61,7 @@ bool DueScan::step(Transaction& txn, Ids& found) {
     const Ids ids = txn.tables.unoffered(resume_position_, rows);
     found.insert(found.end(), ids.begin(), ids.end());
     if (resume_position_ && resume_position_->due <= txn.now) return true;
-    stopped_early_ = std::exchange(resume_position_, std::nullopt).has_value();
+    resume_position_.reset();
     return false;
   };
   return (resume_position_ || read_page(kDueScanFirstPageRows)) && read_page(kRowsPerScanStep);
@@ -125,7 +118,7 @@ bool TableScan::step(Transaction& txn, Ids& found) {
     // A row that is marked as deleted is not an event and gets no mark, so it is offered if it is ever restored.
     for (const Event& event :
          read_events_by_ids(tables, {}, tables.unmarked(ids.front(), ids.back(), kIdsPerTableScanStep), false))
-      found.push_back(event.id);
+      if (holds_aggregate(event, txn.now)) found.push_back(event.id);
   }
   resume_after_id_ = ids.size() == kIdsPerTableScanStep ? std::optional(ids.back()) : std::nullopt;
   if (!resume_after_id_)
@@ -136,7 +129,7 @@ bool TableScan::step(Transaction& txn, Ids& found) {
 void fan_out_all(IEventRepository& store, Catalog& catalog) {
   if (!read_catalog(store, catalog)) return;
   upgrade_old_subscriptions(store, catalog);
-  scan_all<PendingScan>(store, catalog);
+  scan_all<DueScan>(store, catalog);
   bool more = false;
   read_txn(store, catalog, [&](Transaction& txn) { more = has_fan_out_work(txn); });
   for (Ids found; more;) {
@@ -159,8 +152,7 @@ void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog) {
   bool are_marked = true;
   read_txn(store, catalog, [&](Transaction& txn) {
     are_marked = std::all_of(catalog.all().begin(), catalog.all().end(), [&](const SubscriptionDefinition& one) {
-      return !one.legacy_last_event_id ||
-             txn.tables.unmarked(*one.legacy_last_event_id, *one.legacy_last_event_id, 1).empty();
+      return !one.legacy_last_event_id || !txn.tables.marks({&*one.legacy_last_event_id, 1}).empty();
     });
   });
   if (!are_marked) scan_all<TableScan>(store, catalog);
@@ -177,7 +169,9 @@ Ids events_awaiting_fan_out(Transaction& txn) {
   Ids ids = event_ids_of_rows(txn.tables.queued(Tables::kChanged, {kMaxAwaitingFanOut}));
   const Ids after_tail = txn.tables.event_ids({kMaxAwaitingFanOut, txn.shared_state.fan_out_cursor});
   ids.insert(ids.end(), after_tail.begin(), after_tail.end());
-  PendingScan scan;
+  for (const Tables::Timed& one : txn.tables.timed_after(txn.shared_state.due_cursor, kRowsPerScanStep))
+    if (one.due <= txn.now && !one.is_offered) ids.push_back(one.event);
+  DueScan scan;
   for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
   keep_first_distinct(ids, kMaxAwaitingFanOut, txn.queue_order());
   return ids;

@@ -13,28 +13,15 @@
 
 namespace waybill::subscribed {
 
-/// Finds pending events that were not fanned out, whatever their ids.
-class PendingScan {
- public:
-  bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool has_next_page() const noexcept { return resume_position_.has_value(); }
-
- private:
-  std::optional<Tables::PendingPlace> resume_position_;
-};
-
-/// Like PendingScan, but ends at the first page that reaches events whose time has not come. It therefore stays cheap
-/// however many delayed events there are.
+/// Finds the pending events that are due and were not fanned out, whatever their ids. It ends at the first page that
+/// reaches the future, and so stays cheap however many scheduled events there are.
 class DueScan {
  public:
   bool step(Transaction& txn, Ids& found);
   [[nodiscard]] bool has_next_page() const noexcept { return resume_position_.has_value(); }
-  /// Returns whether the last search has ended before the last pending event.
-  [[nodiscard]] bool stopped_early() const noexcept { return stopped_early_; }
 
  private:
   std::optional<Tables::PendingPlace> resume_position_;
-  bool stopped_early_{false};
 };
 
 /// Finds the deliveries that no claim comes across, and whose events were deleted, replaced, cancelled or given another

@@ -70,7 +70,6 @@ class SubscriptionRelay::Impl {
   template <class Visit>
   void for_each_scan(Visit visit) {
     visit(due_scan_);
-    if (due_scan_.scan().stopped_early()) visit(pending_scan_);  // Otherwise the due scan has seen all pending events.
     visit(delivery_scan_);
     visit(table_scan_);
   }
@@ -110,11 +109,11 @@ class SubscriptionRelay::Impl {
   bool has_subscriptions_{false};
   bool are_due_times_stale_{false};           ///< Others have written since the last refresh.
   bool has_more_to_fan_out_{false};           ///< fan_out() has more to do.
+  std::optional<Timestamp> next_event_due_;   ///< It will have more then.
   subscribed::Ids ids_for_fan_out_;           ///< Scans have found these ids for fan_out().
   std::optional<std::int64_t> commit_count_;  ///< It changes when another connection commits, if the store can tell.
   const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
   subscribed::PacedScan<subscribed::DueScan> due_scan_{subscribed::kDueScanPacing, stopwatch_};
-  subscribed::PacedScan<subscribed::PendingScan> pending_scan_{subscribed::kPendingScanPacing, stopwatch_};
   subscribed::PacedScan<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryScanPacing, stopwatch_};
   subscribed::PacedScan<subscribed::TableScan> table_scan_{subscribed::kTableScanPacing, stopwatch_};
   Pacer refresh_pacer_{subscribed::kRefreshPacing, stopwatch_};
@@ -228,6 +227,7 @@ bool SubscriptionRelay::Impl::has_work_to_write(std::size_t room) {
     apply_definitions(txn);
     refresh_due_times(txn);
     work = (room > 0 && workers_.can_claim_any(txn.now)) || subscribed::has_fan_out_work(txn);
+    if (!work) next_event_due_ = txn.next_event_due;
   });
   return work;
 }
@@ -284,10 +284,14 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, 
     txn.shared_state.is_ordered_by_default =
         txn.shared_state.is_ordered_by_default || context_.options.relay.claim.ordering == Ordering::aggregate;
     done.has_more_to_fan_out = subscribed::fan_out(txn, done.fan_out_ids_left);
+    next_event_due_ = txn.next_event_due;
+    txn.is_fan_out_complete = !done.has_more_to_fan_out && !due_scan_.is_discovering();
     for (const std::set<Id>* ids : {&txn.subscriptions_with_new_work, &done.settled_subscriptions})
       for (const Id id : *ids) workers_.set_next_work_at(id, Timestamp{});  // These may have work at once.
+    // A claim could pass a scheduled event that is due, as long as that is not in its queue.
+    const bool is_ordered = txn.shared_state.is_ordered_by_default || txn.catalog.has_ordered_subscription();
     // The clock may have been set since handle_clock_step(), as while this transaction waited for its lock.
-    if (room > 0)
+    if (room > 0 && !(is_ordered && txn.has_unoffered_scheduled_events))
       leases.claim(workers_.next_to_claim(done, txn.now), room, workers_.slots(),
                    clock_step_detector_.read(txn.now, stopwatch_time()).unstepped);
   }
@@ -437,6 +441,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   const Duration at = stopwatch_time();
   const auto by_store_clock = [&](Duration due) { return now + (std::max(due, at) - at); };
   Timestamp next = by_store_clock(periodic_tasks_due_at_);
+  if (next_event_due_) next = std::min(next, std::max(*next_event_due_, now));
   if (are_due_times_stale_) next = std::min(next, now + refresh_pacer_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
   result.more = has_more_to_fan_out_ || expiry_.has_work();

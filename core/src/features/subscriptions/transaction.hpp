@@ -53,6 +53,10 @@ struct Transaction {
   /// The number of new events that no subscription wanted.
   std::size_t unmatched_event_count{0};
   bool has_enqueued_changed_events{false};  ///< The list of changed events has grown, so fan_out() has work.
+  /// Fan-out will have work then, because an event falls due. has_fan_out_work() and fan_out() set it.
+  std::optional<Timestamp> next_event_due{};
+  bool has_unoffered_scheduled_events{false};  ///< fan_out() has left some that are due.
+  bool is_fan_out_complete{false};             ///< Every event that is due has been offered, as far as is known.
 
   /// Returns a comparison of event ids in the order of the queues.
   [[nodiscard]] auto queue_order() const {

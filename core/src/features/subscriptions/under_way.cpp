@@ -84,18 +84,21 @@ void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables
     if (event != nullptr) known_aggregates_.emplace(event->id, aggregate_key(*event));
 }
 
-std::vector<HeldDelivery> InFlightDeliveries::read_due_deliveries(Tables& tables, Id subscription, Timestamp until,
-                                                                  std::size_t most) const {
+bool InFlightDeliveries::is_busy(const HeldDelivery& row) const {
+  return may_any_be_follower_ || in_flight_events_.contains(row.event) ||
+         in_flight_aggregates_.contains(aggregate_of(row));
+}
+
+std::vector<HeldDelivery> InFlightDeliveries::read_due_deliveries(Tables& tables, Id subscription, Timestamp now,
+                                                                  Timestamp until, std::size_t most) const {
   if (may_any_be_follower_) return {};
-  const auto is_busy = [&](const HeldDelivery& row) {
-    return in_flight_events_.contains(row.event) || in_flight_aggregates_.contains(row.aggregate);
+  const auto must_wait = [&](const HeldDelivery& row) {
+    return is_busy(row) || (ordering_ == Ordering::aggregate && is_apart(row) && row.due <= now);
   };
   std::vector<HeldDelivery> due = tables.held_by_time(subscription, until, most);
-  if (std::none_of(due.begin(), due.end(), is_busy)) return due;
-  // Besides the deliveries in flight, the first follower of each aggregate may have a due time, as a delayed one has.
-  if (due.size() == most)
-    due = tables.held_by_time(subscription, until, most + in_flight_events_.size() + in_flight_aggregates_.size());
-  std::erase_if(due, is_busy);
+  if (std::none_of(due.begin(), due.end(), must_wait)) return due;
+  if (due.size() == most) due = tables.held_by_time(subscription, until, most + most_busy_rows());
+  std::erase_if(due, must_wait);
   due.resize(std::min(due.size(), most));
   return due;
 }

@@ -39,9 +39,17 @@ class InFlightDeliveries {
   [[nodiscard]] std::size_t rows_to_read_for(std::size_t most) const;
   /// Returns the first `most` of those rows that are not known to be under way, or to follow a delivery that is.
   [[nodiscard]] QueueFront claimable_front(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most);
-  /// Like ISubscriptionTables::held_by_time(), but leaves out deliveries that are in flight or follow one that is.
-  [[nodiscard]] std::vector<HeldDelivery> read_due_deliveries(Tables& tables, Id subscription, Timestamp until,
-                                                              std::size_t most) const;
+  /// Like ISubscriptionTables::held_by_time(), but leaves out deliveries that are in flight or follow one that is, and
+  /// with ordering those that are due and still held apart from their aggregates.
+  [[nodiscard]] std::vector<HeldDelivery> read_due_deliveries(Tables& tables, Id subscription, Timestamp now,
+                                                              Timestamp until, std::size_t most) const;
+  /// Returns whether the delivery is in flight, or may follow one that is.
+  [[nodiscard]] bool is_busy(const HeldDelivery& row) const;
+  /// Returns how many of the due deliveries may be so: those in flight, and in each of their aggregates the first
+  /// follower and one that is held apart.
+  [[nodiscard]] std::size_t most_busy_rows() const {
+    return in_flight_events_.size() + 2 * in_flight_aggregates_.size();
+  }
   /// Returns true, and remembers it, if the delivery follows one that is under way.
   [[nodiscard]] bool must_wait(const HeldDelivery& row);
 

@@ -3,6 +3,7 @@
 // lane, which buffers the claimed events and runs the transport.
 
 #include "records.hpp"
+#include "scheduled_deliveries.hpp"
 #include "sender_loop.hpp"
 #include "under_way.hpp"
 #include "waybill/subscription_relay.hpp"
@@ -62,6 +63,7 @@ class Worker {
   bool needs_unbatched_claim{false};
   /// The aggregates of queued deliveries, which InFlightDeliveries caches here from one claim to the next.
   AggregateByEventId aggregate_cache{};
+  Horizon horizon{};
   /// The last claim had Claim::has_deferred_deliveries, so the next one examines a full batch even if the window has
   /// less room.
   bool examines_full_batch{false};
