@@ -118,7 +118,7 @@ void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
 /// claim's time is a replay position, which subscribers remember.
 bool may_leave_claims_unsynced(Store& store) {
   return store.options().profile == SqliteProfile::device &&
-         store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
+         store.guarded("claim", [&] { return !store.session().replay_index.exists(store.connection().statements()); });
 }
 
 /// Returns true if producers write the very rows that are claimed, so that no search has to register them.

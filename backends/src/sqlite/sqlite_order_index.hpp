@@ -6,8 +6,6 @@
 // seldom needs it. So its claims use the smaller idx_outbox_held, which leaves out new events, and read the few new
 // events before a candidate from the table. Creating the whole index is "deferred" until it is needed.
 
-#include <optional>
-
 #include "sqlite/schema/sqlite_schema.hpp"
 #include "waybill_sql_sqlite.hpp"
 
@@ -35,10 +33,7 @@ class OrderIndex {
   void note_created() noexcept {
     known_index_ = std::exchange(wants_full_index_, false) ? KnownIndex::full : KnownIndex::partial;
   }
-  void forget() noexcept {
-    known_index_ = KnownIndex::none;
-    schema_without_full_index_.reset();
-  }
+  void forget() noexcept { known_index_ = KnownIndex::none; }
   void ask_for_whole() noexcept { wants_full_index_ = true; }
 
   /// Returns whether idx_outbox_order exists. Call it in the claim's transaction, since another connection may have
@@ -46,12 +41,13 @@ class OrderIndex {
   /// date.
   [[nodiscard]] bool is_whole() {
     if (known_index_ == KnownIndex::full) return true;
-    if (!has_full_index()) return false;
+    if (!full_index_.exists(statements_)) return false;
     ask_for_whole();
     return true;
   }
   [[nodiscard]] bool is_deferred() {
-    return !has_full_index() && (known_index_ == KnownIndex::partial || has_index(statements_, kPartialIndexName));
+    return !full_index_.exists(statements_) &&
+           (known_index_ == KnownIndex::partial || has_index(statements_, kPartialIndexName));
   }
   /// If the file has grown too large to defer the whole index any longer, makes the next claim create it and returns
   /// true.
@@ -67,20 +63,12 @@ class OrderIndex {
   static constexpr std::int64_t kMaxPagesToIndex = 131'072;
   enum class KnownIndex { none, partial, full };
 
-  /// A search of the schema reads all its pages, and after another connection's commit none is in the cache.
-  [[nodiscard]] bool has_full_index() {
-    const std::int64_t schema = statements_.integer("PRAGMA schema_version");
-    if (schema == schema_without_full_index_) return false;
-    if (has_index(statements_, kFullIndexName)) return true;
-    schema_without_full_index_ = schema;
-    return false;
-  }
   [[nodiscard]] bool is_file_large() { return statements_.integer("PRAGMA page_count") > kMaxPagesToIndex; }
 
   Statements& statements_;
   KnownIndex known_index_{KnownIndex::none};
   bool wants_full_index_{false};
-  std::optional<std::int64_t> schema_without_full_index_;
+  OptionalIndex full_index_{kFullIndexName};
 };
 
 }  // namespace waybill::sqlite

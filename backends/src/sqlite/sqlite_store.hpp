@@ -6,6 +6,7 @@
 #include "sql/open_store.hpp"
 #include "sql/schema/first_notes.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"
+#include "sqlite/schema/sqlite_schema.hpp"
 #include "sqlite/space/sqlite_buffer.hpp"
 #include "sqlite/space/sqlite_reserve.hpp"
 #include "sqlite/sqlite_claim.hpp"
@@ -58,8 +59,9 @@ class Store final : public backends::OpenStore {
     int total_changes_at_last_claim{0};              ///< The rows that this connection had changed by then.
     std::size_t claim_limit_on_full_disk{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
     bool published_index{false};                     ///< The index for replays is known to exist.
-    bool changed_since_last_claim{true};             ///< This connection has changed something since its last claim.
-    bool had_wal_at_open{false};  ///< The file had a WAL when it was opened, so it had not been closed.
+    OptionalIndex replay_index{"idx_outbox_published"};
+    bool changed_since_last_claim{true};  ///< This connection has changed something since its last claim.
+    bool had_wal_at_open{false};          ///< The file had a WAL when it was opened, so it had not been closed.
     DeferredWrites deferred{};
     DropRisk drop_risk{};
   };

@@ -1,6 +1,8 @@
 #pragma once
 // Creates and migrates Waybill's tables in a SQLite file, and finds the tables and indexes that a file lacks.
 
+#include <optional>
+
 #include "sql/schema/first_notes.hpp"
 #include "sql/table.hpp"
 #include "sqlite/sqlite_connection.hpp"
@@ -18,6 +20,26 @@ void create_tables(SqliteOptions options, const backends::FirstRules& first_rule
 /// `name` is the index's name as Waybill's SQL texts spell it. It is translated for the table that `statements`
 /// serve.
 [[nodiscard]] bool has_index(Statements& statements, std::string_view name);
+
+/// Tells each claim whether an index exists that most files lack. has_index() reads all pages of the schema, and after
+/// another connection's commit none of those is in the cache. So it is asked again only when the schema has changed.
+class OptionalIndex {
+ public:
+  explicit OptionalIndex(std::string_view name) : name_(name) {}
+
+  [[nodiscard]] bool exists(Statements& statements) {
+    const std::int64_t version = statements.integer("PRAGMA schema_version");
+    if (version == missing_in_version_) return false;
+    if (has_index(statements, name_)) return true;
+    missing_in_version_ = version;
+    return false;
+  }
+
+ private:
+  std::string_view name_;
+  std::optional<std::int64_t> missing_in_version_;
+};
+
 /// Runs `create` unless the index exists.
 void ensure_index(Statements& statements, std::string_view name, std::string_view create);
 
