@@ -5,10 +5,10 @@ from dataclasses import replace
 
 from tests.stores.sql.adopted_models import live, stale
 from tests.stores.sql.cases import (CANCELLED, CASES, DONE, FAILED, HELD, LIMIT, ONE, PENDING, SOME, aggregate, case,
-                                    counts, dead, due, is_free, is_in, least, new, ours, retryable, rows, scheduled,
-                                    timed, unsettled)
+                                    counts, dead, due, holds, is_free, is_in, least, new, ours, retryable, rows,
+                                    scheduled, timed, unsettled)
 from tests.stores.sql.models import MAKES_NO_DIFFERENCE, TESTED_ELSEWHERE, by_status, latest, total, waits
-from tests.stores.sql.subscription_models import NEW, marked, waiting, with_marks
+from tests.stores.sql.subscription_models import NEW, marked, scheduled_ids, with_marks
 from tests.stores.sql.world import EARLY, NOW, PAST
 from tests.stores.sql.write_once_models import SKIPPED, blockers
 
@@ -115,6 +115,10 @@ case("claimable_counts", claimable_counts, postgres=[PAST], columns=4, names=FLO
 case("last_due", rows(lambda e: fresh(e) or (scheduled(e) and due(e))), postgres=[99], names=FLOOR)
 case("expired", rows(lambda e: is_in(e, HELD) and is_free(e) and e.id >= ONE, by="lock_until", limit=LIMIT),
      postgres=[LIMIT], names=FLOOR)
+case("reschedule_rows", rows(lambda e: e.id in SOME and is_in(e, PENDING),
+                             lambda e: (e.id, int(e.last_publish_time is None and not holds(e)))),
+     postgres=[PENDING], names={"pending": "0"}, shows="id, (last_publish_time IS NULL)::int", columns=2,
+     after="UPDATE biz_outbox_event SET retry_count = 1")
 case("claimed_since", rows(lambda e: is_in(e, HELD) and e.locked_by == "me" and (e.last_publish_time or 0) > PAST),
      postgres=["me", PAST])
 case("settle_successes", rows(lambda e: e.id in SOME and ours(e)), postgres=[SOME, 1, "me"])
@@ -136,7 +140,8 @@ case("held_first_dues", least_of_each(lambda w: w.held, "due", SOME), postgres=[
 case("adopted_pending_sign", counts(live, of="archive"), postgres=[])
 case("adopted_pending_key", lambda w: [t.id for t in w.archive if live(t) and t.id > ONE][1:2], postgres=[ONE, 1])
 case("adopted_stale", stale(lambda e: waiting(e) or e.publish_status == CANCELLED), postgres=[99])
-case("adopted_unmarked", lambda w: [t.id for t in w.archive if live(t) and not marked(w, t) and t.id not in waiting(w)],
+case("adopted_unmarked",
+     lambda w: [t.id for t in w.archive if live(t) and not marked(w, t) and t.id not in scheduled_ids(w)],
      postgres=["a", 99])
 for blocks, floor in ((0, 2), (1, 8)):
     case("new_events", new_events(blocks, floor), postgres=[*SKIPPED, 99, blocks, blocks, 99, 99], columns=4,

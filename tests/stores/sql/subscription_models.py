@@ -44,13 +44,13 @@ def with_marks(keep, direction=1):
     return model
 
 
-def waiting(w):
+def scheduled_ids(w):
     return {e.id for e in w.event if not holds(e)}
 
 
 def unmarked_rows(w):
     return [t.id for t in w.archive
-            if t.version == 1 and not t.deleted and t.id != 7 and not marked(w, t) and t.id not in waiting(w)]
+            if t.version == 1 and not t.deleted and t.id != 7 and not marked(w, t) and t.id not in scheduled_ids(w)]
 
 
 # The subscriptions of table "a" become those of the outbox. The state of the third one can't be read.
