@@ -38,9 +38,9 @@ waybill_test(simulation QUICK_UNLESS "[slow]" LIBS ${simulation} SOURCES simulat
 target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same reason.
 
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
-set(core_sources event/lifecycle event/retry_policy flow/flow_control flow/flow_limits flow/gate relay/batch_sender
-  relay/in_flight relay/lane relay/pending_settlements relay/relay relay/window store/event_repository store/store_logic
-  write_once/connection write_once/new_event_queue write_once/shared)
+set(core_sources event/aggregate_order event/lifecycle event/retry_policy flow/flow_control flow/flow_limits flow/gate
+  relay/batch_sender relay/in_flight relay/lane relay/pending_settlements relay/relay relay/window store/event_repository
+  store/store_logic write_once/connection write_once/new_event_queue write_once/shared)
 set(backend_sources memory/memory_repository.cpp memory/memory_waits.hpp sqlite/space/sqlite_buffer.cpp
   sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp sql/statements.cpp sqlite/sqlite_writer.cpp
   sql/claim/claim_passes.cpp)

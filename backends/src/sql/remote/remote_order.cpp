@@ -49,10 +49,13 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
       prefix.length += taken->second.size();
   for (auto& [type, prefixes] : by_type) read_prefixes_in_one_query(prefixes);
-  put_prefixes_in_order();
+  put_prefixes_in_order(candidates);
 }
 
-void AggregateOrderCheck::put_prefixes_in_order() {
+void AggregateOrderCheck::put_prefixes_in_order(const Candidates& candidates) {
+  const auto is_candidate = [&](std::int64_t id) {
+    return std::ranges::find(candidates, id, &Candidate::id) != candidates.end();
+  };
   const auto is_taken = [&](const Candidate::AggregateKey& aggregate, std::int64_t id) {
     const auto taken = claimed_ids_by_aggregate_.find(aggregate);
     return taken != claimed_ids_by_aggregate_.end() && taken->second.contains(id);
@@ -62,11 +65,12 @@ void AggregateOrderCheck::put_prefixes_in_order() {
     holding_.sort_by_id(prefix.events);
     for (const OrderKey& event : prefix.events) {
       if (is_taken(aggregate, event.id)) continue;
-      prefix.begins_with_scheduled = event.is_scheduled && prefix.ids.empty();
+      // The order beyond it matters only if this claim may take all that stands before it.
+      prefix.reaches_scheduled = event.is_scheduled && std::ranges::all_of(prefix.ids, is_candidate);
       if (event.is_scheduled) break;
       prefix.ids.push_back(event.id);
     }
-    if (prefix.begins_with_scheduled) with_scheduled.try_emplace(aggregate);
+    if (prefix.reaches_scheduled) with_scheduled.try_emplace(aggregate);
   }
   scheduled_order_.read(with_scheduled);
   for (auto& [aggregate, ids] : with_scheduled) {
@@ -81,7 +85,7 @@ void AggregateOrderCheck::put_prefixes_in_order() {
 
 std::optional<std::int64_t> AggregateOrderCheck::next_among_scheduled(const Candidate::AggregateKey& aggregate) const {
   const auto found = unfinished_prefixes_.find(aggregate);
-  if (found == unfinished_prefixes_.end() || !found->second.begins_with_scheduled) return std::nullopt;
+  if (found == unfinished_prefixes_.end() || !found->second.reaches_scheduled) return std::nullopt;
   const UnfinishedPrefix& prefix = found->second;
   return prefix.next_index < prefix.ids.size() ? std::optional(prefix.ids[prefix.next_index]) : std::nullopt;
 }
@@ -185,7 +189,7 @@ bool AggregateOrderCheck::may_claim(const Candidate& one, bool open) {
     ++prefix.next_index;
     return true;
   }
-  if (prefix.begins_with_scheduled) return false;
+  if (prefix.reaches_scheduled) return false;
   if (blocker_id_by_aggregate_.size() == kMostBlockers) blocker_id_by_aggregate_.clear();
   blocker_id_by_aggregate_[one.aggregate] = prefix.ids[prefix.next_index];
   return false;

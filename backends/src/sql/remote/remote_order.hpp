@@ -51,13 +51,13 @@ class AggregateOrderCheck {
     std::size_t length{1};              ///< How many events must be read to decide about its candidates.
     std::int64_t last_candidate_id{0};  ///< The id of its last candidate.
     std::vector<OrderKey> events{};     ///< As they were read.
-    bool begins_with_scheduled{false};
+    bool reaches_scheduled{false};
     std::vector<std::int64_t> ids{};  ///< In order, and without those that this claim has taken.
     std::size_t next_index{0};        ///< The index in `ids` of the next event that may be claimed.
   };
   using PrefixesByAggregate = std::map<Candidate::AggregateKey, UnfinishedPrefix>;
 
-  void put_prefixes_in_order();
+  void put_prefixes_in_order(const Candidates& candidates);
   [[nodiscard]] std::unordered_set<std::int64_t> unresolved_blockers(const Candidates& candidates);
   /// The aggregates must be of one type.
   void read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type*> prefixes);
