@@ -276,8 +276,8 @@ std::string create_delivery_tables(Statements& statements, const std::optional<T
       const DeliveryTablesPlan plan(statements, given);
       const auto served = recorded_source_table(statements, plan.model);
       if (served) require_own_delivery_table(plan.model, served);
-      create_functions();
       if (!served) plan.times().require_zone(statements, plan.filter_location.note_scope);
+      create_functions();
       if (!served && plan.table) require_order_of_waiting_rows(statements, *plan.table);
       rules_note = plan.rules_note_name(statements.driver());
       const bool gets_rules = !served && !is_message_table(plan.model) && !first_rules.of_users_table.empty() &&
