@@ -702,8 +702,7 @@ void AdoptedTable::build_registration_fragments() {
 // - {awaits} holds for such a delivery row, and {still_pending} for its row.
 // - {other_time} says that the row has another due time by now, and {other_fields} that it differs in anything else.
 // - {reread} is the SET list that takes all that from the row. For a copy it also sets lock_until, which a pending
-// event
-//   has no other use for, to record that the original was there after its commit.
+//   event has no other use for, to record that the original was there after its commit.
 void AdoptedTable::build_rereading_fragments() {
   const std::string alias = dialect_->traits().qualified_assignments ? "d." : "";
   const std::string due = "COALESCE(" + registration_due_time_sql() + ", d.update_time)";

@@ -22,7 +22,7 @@ inline constexpr std::size_t kDeliveriesPerTxn = 500;
                                                                              std::span<const Event> events,
                                                                              FanOutRecords& marks);
 /// Counts, for each subscription, the events that it will get but that are not fanned out yet. It looks only at
-/// events_awaiting_fan_out(). Those that are scheduled for later are also added to `scheduled`.
+/// events_awaiting_fan_out(). Those that are scheduled for later are left out.
 [[nodiscard]] std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn);
 
 /// Puts the state of the delivery in place of the event's own.
